@@ -18,7 +18,7 @@ constexpr ClientId kClient{1};
 class Silent final : public kv::Observer {
  public:
   ReplyWriter& before(ClientId, std::uint64_t, const Command&) override { return reply_; }
-  void after(ClientId, std::uint64_t, Version) override {}
+  void after(ClientId, std::uint64_t, LogPosition, Version) override {}
   void refused(ClientId, std::uint64_t) override {}
 
  private:

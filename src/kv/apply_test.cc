@@ -50,10 +50,10 @@ TEST_F(ApplyTest, VersionsCountTheCommandsOfAnEntryAcrossItsRuns) {
                        run_of(kB, 1, {set("c", "3"), set("a", "4")})),
             "+OK +OK +OK +OK");
   EXPECT_EQ(log_.read({Op::kSearch, {"b"}}),
-            "[[\"2\", :" + std::to_string(Version::at(Index(1), 1).packed) + ", :-1]]");
+            "[[\"2\", :" + std::to_string(LogPosition::at(Index(1), 1).packed) + ", :-1]]");
   EXPECT_EQ(log_.read({Op::kSearch, {"a"}}),
-            "[[\"4\", :" + std::to_string(Version::at(Index(1), 3).packed) + ", :-1]]");
-  EXPECT_EQ(log_.last_version, Version::at(Index(1), 3));
+            "[[\"4\", :" + std::to_string(LogPosition::at(Index(1), 3).packed) + ", :-1]]");
+  EXPECT_EQ(log_.last_position, LogPosition::at(Index(1), 3));
   EXPECT_THAT(log_.order, ElementsAre("1/1", "1/2", "2/1", "2/2"));
 }
 
@@ -102,7 +102,7 @@ TEST_F(ApplyTest, AnEntryHasNoMoreCommandsThanVersionsHavePositions) {
   const std::vector<Spec> most(65535, Spec{Op::kNoop});
   log_.apply(run_of(kA, 1, most) + run_of(kB, 1, {incr("n"), incr("n")}) +
              run_of(kB, 1, {incr("m")}));
-  EXPECT_EQ(log_.last_version, Version::at(Index(1), 65535));
+  EXPECT_EQ(log_.last_position, LogPosition::at(Index(1), 65535));
   EXPECT_EQ(log_.read(get("n")), "nil");
   EXPECT_EQ(log_.read(get("m")), "\"1\"");
 }

@@ -259,8 +259,8 @@ void reply_feed_info(const Table& table, ReplyWriter& reply) {
   text("last-id", format_stream_id(stream->header().last_id));
 }
 
-void append_expiries(Table& table, Index index, WallMs now) {
-  append_touched_keys(table, FeedEvent::kExpired, expiry_version(index), now);
+void append_expiries(Table& table, Version version, WallMs now) {
+  append_touched_keys(table, FeedEvent::kExpired, version, now);
 }
 
 void append_changes(Table& table, const Command& command, Version version, WallMs now) {
@@ -268,7 +268,8 @@ void append_changes(Table& table, const Command& command, Version version, WallM
   append_touched_keys(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, now);
 }
 
-void mark_lost_changes(Table& table, const Entry& entry, Term previous, WallMs now) {
+void mark_lost_changes(Table& table, const Entry& entry, Term previous, Version version,
+                       WallMs now) {
   // An elected leader begins its term with an empty entry, and Raft::take_over() with this type.
   const bool is_recovery = entry.type == EntryType::kConfig && entry.term != previous;
   if (table.feed()->is_restored) {
@@ -283,7 +284,6 @@ void mark_lost_changes(Table& table, const Entry& entry, Term previous, WallMs n
   put_fixed(seed, entry.term.value());
   put_fixed(seed, entry.index.value());
   put_fixed(seed, now.value());
-  const auto version = expiry_version(entry.index);
   FeedAppender feed(table, version, now);
   feed.begin_epoch(checksum(seed));
   feed.add("start", {}, version);

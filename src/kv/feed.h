@@ -24,13 +24,14 @@ void reply_feed_info(const Table& table, ReplyWriter& reply);
 
 // These two append an entry for each of Table::touched_keys() that has changed, and clear that
 // list: after the expiries of a log entry, and after a command.
-void append_expiries(Table& table, Index index, WallMs now);
+void append_expiries(Table& table, Version version, WallMs now);
 void append_changes(Table& table, const Command& command, Version version, WallMs now);
 
 // Call it for each log entry of a table with a feed, before anything else is appended. If a
 // recovery or a restore may have lost changes just before the entry, it begins a new epoch with
 // `start`. `previous` is the term of the preceding entry.
-void mark_lost_changes(Table& table, const Entry& entry, Term previous, WallMs now);
+void mark_lost_changes(Table& table, const Entry& entry, Term previous, Version version,
+                       WallMs now);
 
 // Takes a table's feed, if it has one, across a flush.
 class FeedRestart {

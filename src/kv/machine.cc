@@ -53,10 +53,12 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   table.collect_touched_keys(true);
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
-  expire_fields(table, state_->log_time, entry.index);
+  state_->versions.begin_entry(entry.index, state_->log_time);
+  const auto expiry = state_->versions.expiry();
+  expire_fields(table, state_->log_time, expiry);
   if (table.feed() != nullptr) [[unlikely]] {
-    mark_lost_changes(table, entry, previous_term, state_->log_time);
-    append_expiries(table, entry.index, state_->log_time);
+    mark_lost_changes(table, entry, previous_term, expiry, state_->log_time);
+    append_expiries(table, expiry, state_->log_time);
   }
   if (entry.type == EntryType::kCommands) {
     state_->apply_runs(*entry.payload, entry.index, observer);
@@ -117,7 +119,7 @@ void Machine::State::apply_runs(ByteView payload, Index index, Observer& observe
       observer.refused(head->client, next_of(head->client));
       continue;
     }
-    if (apply_run(*head, Version::at(index, static_cast<std::uint16_t>(position)), observer)) {
+    if (apply_run(*head, LogPosition::at(index, static_cast<std::uint16_t>(position)), observer)) {
       position += head->count;
     }
   }
@@ -213,7 +215,7 @@ void Machine::State::prefetch_elements(std::span<const Command> commands) const 
 }
 
 // False: nothing of it was applied.
-bool Machine::State::apply_run(const RunHead& head, Version first, Observer& observer) {
+bool Machine::State::apply_run(const RunHead& head, LogPosition first, Observer& observer) {
   const auto expected = next_of(head.client);
   if (head.first_seq > expected) {
     observer.refused(head.client, expected);
@@ -224,13 +226,14 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     return false;
   }
   nodes.touch(head.client, log_time).next = head.first_seq + head.count;
+  const auto first_version = versions.begin_run(head, first, log_time);
   PopChain pops;
   for (std::size_t i = skip; i < head.count; ++i) {
     const auto at = (i - skip) % Table::kPrefetchKeys;
     if (at == 0) {
       prefetch(std::span(prepared).subspan(i, std::min(Table::kPrefetchKeys, head.count - i)));
     }
-    const Version version{first.packed + i};
+    const Version version{first_version.packed + i};
     const auto seq = head.first_seq + i;
     const auto& command = prepared[i];
     work::charge(kCommandNs);
@@ -238,11 +241,12 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     auto& reply = observer.before(head.client, seq, command);
     pops.admit(command, table) ? execute(command, first_keys[at], {version, reply})
                                : reply.nil_array();
-    changes += table.digest() != digest_before ? 1 : 0;
+    const bool has_changed = table.digest() != digest_before;
+    changes += has_changed ? 1 : 0;
     if (!table.touched_keys().empty()) [[unlikely]] {
       append_changes(table, command, version, log_time);
     }
-    observer.after(head.client, seq, version);
+    observer.after(head.client, seq, {first.packed + i}, has_changed ? version : Version());
   }
   return true;
 }
@@ -469,6 +473,12 @@ const Feed* Machine::feed() const { return state_->table.feed().get(); }
 Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }
 Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }
+Version Machine::last_version() const {
+  return locked_ ? locked_->last_version : state_->versions.last(state_->applied);
+}
+bool Machine::has_kept_script() const {
+  return state_->scripts.last_kept() > state_->versions.expiry();
+}
 std::size_t Machine::size() const { return locked_ ? locked_->size : state_->table.size(); }
 std::optional<WallMs> Machine::next_deadline() const {
   return locked_ ? locked_->next_deadline : state_->table.next_deadline();

@@ -44,7 +44,8 @@ class Observer {
   // before this write can be served now. Returns where the reply goes.
   virtual ReplyWriter& before(ClientId client, std::uint64_t seq, const Command& command) = 0;
   // Right after it took effect, before the next command. Reads waiting behind it can be served now.
-  virtual void after(ClientId client, std::uint64_t seq, Version version) = 0;
+  // `version` is that of the keys that it has written, or 0 if it has changed none.
+  virtual void after(ClientId client, std::uint64_t seq, LogPosition at, Version version) = 0;
   // A run of this client began beyond `expected`, or carried malformed commands: nothing of it was
   // applied.
   virtual void refused(ClientId client, std::uint64_t expected) = 0;
@@ -132,10 +133,11 @@ class Machine {
     Expiring expiring = {};
     std::size_t expiring_hashes = 0;
     std::optional<WallMs> next_deadline = std::nullopt;
+    Version last_version = {};
   };
   Summary summary() const {
-    return {applied(), applied_term(), log_time(),        size(),
-            digest(),  expiring(),     expiring_hashes(), next_deadline()};
+    return {applied(),  applied_term(),    log_time(),      size(),        digest(),
+            expiring(), expiring_hashes(), next_deadline(), last_version()};
   }
   void lock(const Summary& before) { locked_ = before; }
   void unlock() { locked_.reset(); }
@@ -193,6 +195,10 @@ class Machine {
   Index applied() const;
   Term applied_term() const;
   WallMs log_time() const;
+  // No key has a higher version, and all later writes have.
+  Version last_version() const;
+  // Whether the last entry has stored a script's text.
+  bool has_kept_script() const;
   bool has_once_client(ClientId id) const;
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
@@ -243,6 +249,7 @@ class Machine {
     // The newest one that an applied entry needed. 0: one before kFirstNamedVersion.
     std::uint32_t cluster_version = 0;
     std::optional<std::uint64_t> digest = std::nullopt;  // state_digest() of the checkpoint
+    Version timed_version = {};                          // VersionCounter::timed()
   };
   static Bytes encode(const Record& record);
   static std::optional<Record> decode(ByteView bytes);

@@ -35,7 +35,7 @@ void Scripts::keep(const Bytes& id, ByteView text, Version version, std::size_t 
     erase_text(oldest->first);
   }
   add_text(id, {version, share(Bytes(text))});
-  last_kept_ = version.index();
+  last_kept_ = version;
 }
 
 bool Scripts::needs_use_mark(ByteView id) const {
@@ -53,7 +53,7 @@ void Scripts::mark_used(ByteView id, Version version) {
 
 void Scripts::pin(const Bytes& id, ByteView text, Version version) {
   add_text(id, {kPinned, share(Bytes(text))});
-  last_kept_ = version.index();
+  last_kept_ = version;
 }
 
 bool Scripts::is_pinned(ByteView id) const {

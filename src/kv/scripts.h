@@ -51,8 +51,8 @@ class Scripts {
   std::size_t cached_bytes() const { return cached_bytes_; }
   std::size_t text_count() const { return texts_.size(); }
   void forget_texts();
-  // The entry that last cached a text in this process.
-  Index last_kept() const { return last_kept_; }
+  // The command that last cached a text in this process.
+  Version last_kept() const { return last_kept_; }
 
   struct Library {
     Bytes id;  // SHA-1 of the text
@@ -144,7 +144,7 @@ class Scripts {
   std::size_t cached_bytes_ = 0;
   std::size_t pinned_bytes_ = 0;
   std::size_t library_bytes_ = 0;
-  Index last_kept_;
+  Version last_kept_;
   Version newest_cached_;
   std::map<Bytes, Library, std::less<>> libraries_;
   // Keeps names together that differ only in case, with capitals first.

@@ -15,6 +15,7 @@
 #include "kv/storage/checkpoint_encoder.h"
 #include "kv/storage/scrub.h"
 #include "kv/storage/table.h"
+#include "kv/version_counter.h"
 
 namespace kvorum::kv {
 
@@ -43,7 +44,7 @@ struct Machine::State {
   // Sets first_keys, and brings their rows into the processor's cache.
   void prefetch(std::span<const Command> commands);
   void prefetch_elements(std::span<const Command> commands) const;
-  bool apply_run(const RunHead& head, Version first, Observer& observer);
+  bool apply_run(const RunHead& head, LogPosition first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush(const Command& command, Version version);
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
@@ -69,6 +70,7 @@ struct Machine::State {
   Index applied;
   Term term;
   WallMs log_time;
+  VersionCounter versions{partition, Version()};
   std::uint32_t cluster_version = 0;  // see Machine::Record
   std::uint64_t changes = 0;          // see Machine::changes()
   Generation generation{1};

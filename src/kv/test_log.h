@@ -130,7 +130,10 @@ class TestLog : public Observer {
     order.push_back(std::to_string(client.value()) + "/" + std::to_string(number));
     return reply;
   }
-  void after(ClientId, std::uint64_t, Version version) override { last_version = version; }
+  void after(ClientId, std::uint64_t, LogPosition at, Version version) override {
+    last_position = at;
+    last_version = version;
+  }
   void refused(ClientId client, std::uint64_t expected) override {
     order.push_back("refused " + std::to_string(client.value()) + " expects " +
                     std::to_string(expected));
@@ -167,6 +170,7 @@ class TestLog : public Observer {
   WallMs wall;  // 0: reads count from log time
   std::uint64_t seq = 1;
   std::vector<std::string> order;
+  LogPosition last_position;
   Version last_version;
 };
 

@@ -57,8 +57,16 @@ struct Step {
   bool starts_run = false;
 };
 
+// As it is before the entry's commands.
+VersionCounter versions_at(const Entry& entry, const Machine::State& state) {
+  auto versions = state.versions;
+  versions.begin_entry(entry.index, state.log_time);
+  return versions;
+}
+
 // Those that will take effect, as apply_runs() finds them.
 std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
+  auto versions = versions_at(entry, state);
   std::map<ClientId, std::uint64_t> next_of;
   std::vector<Step> steps;
   Reader reader(entry.type == EntryType::kCommands ? ByteView(*entry.payload) : ByteView());
@@ -72,10 +80,14 @@ std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
     for (std::uint32_t i = 0; whole && i < head->count; ++i) {
       run[i].client = head->client;
       run[i].seq = head->first_seq + i;
-      run[i].version = Version::at(entry.index, static_cast<std::uint16_t>(position + i));
       whole = kvorum::decode(body, run[i].command);
     }
     if (whole && body.done()) {
+      const auto first = LogPosition::at(entry.index, static_cast<std::uint16_t>(position));
+      auto version = versions.begin_run(*head, first, state.log_time);
+      for (auto& step : run) {
+        step.version = {version.packed++};
+      }
       const auto skipped = static_cast<std::ptrdiff_t>(next - head->first_seq);
       run[next - head->first_seq].starts_run = true;
       steps.insert(steps.end(), std::make_move_iterator(run.begin() + skipped),
@@ -105,8 +117,9 @@ void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machin
   {
     Undo undo(state.table);
     const Trial trial(state.table, state.scripts, missing);
-    expire_fields(state.table, state.log_time, entry.index);
-    append_expiries(state.table, entry.index, state.log_time);
+    const auto expiry = versions_at(entry, state).expiry();
+    expire_fields(state.table, state.log_time, expiry);
+    append_expiries(state.table, expiry, state.log_time);
     NoReply nobody;
     const auto read_one = [&](const Command& command) {
       if (well_formed(command)) {

@@ -69,21 +69,24 @@ struct HardState {
   friend bool operator==(const HardState&, const HardState&) = default;
 };
 
-// Where in its partition's order a row was last written; also its ETag. Packed: index 48 bits,
-// position 16 bits.
-struct Version {
+// Where a command is in its partition's log. Packed: index 48 bits, position 16 bits.
+struct LogPosition {
   std::uint64_t packed = 0;
 
-  static Version at(Index index, std::uint16_t position) {
-    return Version{index.value() << 16 | position};
+  static LogPosition at(Index index, std::uint16_t position) {
+    return LogPosition{index.value() << 16 | position};
   }
   Index index() const { return Index(packed >> 16); }
   std::uint16_t position() const { return static_cast<std::uint16_t>(packed); }
-  friend auto operator<=>(const Version&, const Version&) = default;
+  friend auto operator<=>(const LogPosition&, const LogPosition&) = default;
 };
 
-// Of what an entry's stamp expires: below the versions of its commands, so that WATCH notices both
-// changes.
-inline Version expiry_version(Index index) { return {Version::at(index, 0).packed - 1}; }
+// Identifies the last write of a key; also its ETag. Within a partition, versions rise with the log
+// (kv/version_counter.h).
+struct Version {
+  std::uint64_t packed = 0;
+
+  friend auto operator<=>(const Version&, const Version&) = default;
+};
 
 }  // namespace kvorum

@@ -77,9 +77,10 @@ struct Receipt {
   Path path = Path::kNone;
   LevelSource source = LevelSource::kCluster;
   PartitionId partition;
-  Index index;            // log index at which a read was served or a write took effect
-  Version version;        // of the row written or read by GET; packed 0 for all else
-  std::uint32_t tag = 0;  // of the value read by GET (model/command.h)
+  Index index;                 // log index at which a read was served or a write took effect
+  Version version;             // of the row written or read by GET; packed 0 for all else
+  std::uint32_t tag = 0;       // of the value read by GET (model/command.h)
+  std::uint16_t position = 0;  // of a write, among the commands of its log entry
   Term term;
   std::uint8_t replicas = 0;  // that are known to hold it: majority for a committed write, 1 for a
                               // local read; acks or answers of a leaderless keyspace

@@ -381,6 +381,10 @@ inline constexpr Corner kCommonCorners[] = {
     // Keys expire on some nodes before they do on the others, whose wall clocks are a little
     // behind.
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 offset_ms=50 faults_end_ms=20000"},
+    // A restore and a recovery go back to log indexes that clients have seen.
+    {"carried-versions",
+     "nodes=5 clients=1 operations=100 think_us=40000 version_ms=20 backup_ms=700 "
+     "lose_majority_ms=1500 clog_ms=200 fault_for_ms=500 faults_end_ms=5000"},
     // The entry that expires an ordered key takes long to commit.
     {"slow-expiry", "nodes=3 operations=0 strong_expiries=12 disk_min_us=60000 faults_end_ms=0"},
     // The cluster's time goes back behind a deadline that a quorum has confirmed.

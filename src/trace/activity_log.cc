@@ -283,17 +283,17 @@ void ActivityLog::print_expired() {
   }
 }
 
-void ActivityLog::after_command(PartitionId partition, Version version) {
+void ActivityLog::after_command(PartitionId partition, LogPosition at, Version version) {
   print_expired();
   const auto found = std::ranges::find(changes_, partition, &Changes::partition);
   if (found != changes_.end()) {
-    print_changes(*found, version);
+    print_changes(*found, at.index(), version);
     changes_.erase(found);
   }
 }
 
-void ActivityLog::print_changes(const Changes& changes, Version version) const {
-  const auto fields = fmt::format(" version={} index={}{}", version.packed, version.index().value(),
+void ActivityLog::print_changes(const Changes& changes, Index index, Version version) const {
+  const auto fields = fmt::format(" version={} index={}{}", version.packed, index.value(),
                                   leader_field(changes.partition));
   for (const auto& [name, effect] : changes.keys) {
     print("apply", name + (changes.has_more ? "" : effect), changes.partition, fields);

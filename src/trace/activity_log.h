@@ -62,11 +62,11 @@ class ActivityLog final : public node::Observer, private node::KeyObserver {
   void on_flush(PartitionId partition) override;
   void after_write(PartitionId partition, const Command& command, const kv::Table& table) override;
   void on_event(PartitionId partition, const kv::KeyEvent& event) override;
-  void after_command(PartitionId partition, Version version) override;
+  void after_command(PartitionId partition, LogPosition at, Version version) override;
 
   static Changes& changes_of(std::vector<Changes>& all, PartitionId partition);
   void print_expired();
-  void print_changes(const Changes& changes, Version version) const;
+  void print_changes(const Changes& changes, Index index, Version version) const;
   void print_received(const dynamo::Message& message, const Keyspace& keyspace, ByteView key,
                       ByteView bytes) const;
   void print_sent(const dynamo::Message& message) const;

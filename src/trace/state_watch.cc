@@ -26,15 +26,17 @@ void StateWatch::append_changes(const node::Node& node, std::vector<Event>& out)
   for (const auto id : partitions_) {
     auto& known = known_[id];
     States states;
+    Index applied;
     if (const auto* machine = node.machine(id)) {
       append_role(id, *node.group(id), known, out);
       if (machine->is_locked() || machine->cold() > 0 || machine->size() > kMaxWatchedKeys ||
           std::exchange(known.digest, machine->digest()) == machine->digest()) {
         continue;
       }
+      applied = machine->applied();
       machine->each([&](ByteView key, ByteView value) {
         states[Bytes(key)] = {
-            clipped(key), {{clipped(value), {}}}, {}, machine->version_of(key).index().value()};
+            clipped(key), {{clipped(value), {}}}, {}, machine->version_of(key).packed};
       });
     } else if (const auto* table = node.leaderless()->table(id)) {
       if (table->rows() > kMaxWatchedKeys ||
@@ -47,7 +49,7 @@ void StateWatch::append_changes(const node::Node& node, std::vector<Event>& out)
         return true;
       });
     }
-    append_values(id, std::move(states), known, out);
+    append_values(id, std::move(states), applied, known, out);
   }
 }
 
@@ -65,7 +67,7 @@ void StateWatch::append_role(PartitionId id, const raft::Raft& group, Known& kno
   event.name = raft::to_string(known.role);
 }
 
-void StateWatch::append_values(PartitionId id, States states, Known& known,
+void StateWatch::append_values(PartitionId id, States states, Index applied, Known& known,
                                std::vector<Event>& out) {
   for (const auto& [key, state] : known.states) {
     if (!states.contains(key)) {
@@ -81,7 +83,9 @@ void StateWatch::append_values(PartitionId id, States states, Known& known,
   }
   std::ranges::stable_sort(written, {}, &KeyState::index);
   for (const auto* state : written) {
-    out.push_back(key_event(Kind::kValue, id, *state));
+    auto shown = *state;  // until here, its `index` has been the key's version
+    shown.index = applied.value();
+    out.push_back(key_event(Kind::kValue, id, shown));
   }
   known.states = std::move(states);
 }

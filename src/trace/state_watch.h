@@ -41,7 +41,8 @@ class StateWatch {
 
   static void append_role(PartitionId id, const raft::Raft& group, Known& known,
                           std::vector<Event>& out);
-  static void append_values(PartitionId id, States states, Known& known, std::vector<Event>& out);
+  static void append_values(PartitionId id, States states, Index applied, Known& known,
+                            std::vector<Event>& out);
   void append_conflicts(const dynamo::Core& core, std::vector<Event>& out);
 
   PartitionRange partitions_;

@@ -43,7 +43,7 @@ class Pipeline final : public kv::Observer {
     serve(seq, false);
     return recorder_;
   }
-  void after(ClientId, std::uint64_t seq, Version) override {
+  void after(ClientId, std::uint64_t seq, LogPosition, Version) override {
     replies_.push_back(std::exchange(reply_, {}));
     serve(seq, true);
   }

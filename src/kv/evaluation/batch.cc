@@ -83,6 +83,11 @@ class BatchEvaluation {
     }
   }
 
+  void begin_entry() {
+    versions_.begin_entry(index_, state_.log_time);
+    runner_.expire_fields(versions_.expiry());
+  }
+
   EvaluatedRun evaluate_run(ByteView encoded, bool is_last) {
     EvaluatedRun result;
     Reader reader(encoded);
@@ -91,7 +96,7 @@ class BatchEvaluation {
     state_.close_idle_clients();
     const auto next = state_.next_of(head.client);
     if (head.first_seq > next) {  // applying this head tells the sender of the gap
-      runner_.expire_fields(index_);
+      begin_entry();
       head.count = head.bytes = 0;
       encode(head, result.payload);
       return result;
@@ -100,7 +105,10 @@ class BatchEvaluation {
     if (commands.empty()) {
       return result;
     }
-    runner_.expire_fields(index_);
+    begin_entry();
+    // If fewer commands than these get into the entry, the batch ends with it.
+    head.count = static_cast<std::uint32_t>(commands.size());
+    const auto first = versions_.begin_run(head, LogPosition::at(index_, 0), state_.log_time);
     // Nothing depends on the replayable commands at the end of a batch.
     auto end = commands.size();
     while (is_last && end > 0 && !needs_evaluation(commands[end - 1])) {
@@ -113,8 +121,7 @@ class BatchEvaluation {
       prefetch(std::span(commands).first(end), done);
       const auto before = result.payload.size();
       if (pops.admit(commands[done], state_.table)) {
-        add(commands[done], next + done, Version::at(index_, static_cast<std::uint16_t>(done)),
-            result);
+        add(commands[done], next + done, Version{first.packed + done}, result);
       } else {
         encode_in_steps(commands[done], result.payload);  // applying skips it too
       }
@@ -257,6 +264,7 @@ class BatchEvaluation {
   Supervisor& supervisor_;
   Runner runner_;
   Index index_;  // of the entry that is being made
+  VersionCounter versions_ = state_.versions;
   std::size_t bytes_ = 0;
   bool closed_ = false;
   NoReply nobody_;

@@ -321,9 +321,9 @@ void Runner::run_with_cold_data(const Command& command, Bytes& out) {
   }
 }
 
-void Runner::expire_fields(Index index) {
+void Runner::expire_fields(Version version) {
   if (table_->expiring_hashes().is_due(now_)) {
-    repeat_until_fetched([&] { kv::expire_fields(*table_, now_, index); });
+    repeat_until_fetched([&] { kv::expire_fields(*table_, now_, version); });
   }
 }
 

@@ -28,7 +28,7 @@ class Runner {
   // Makes sure that the keys which the commands name are in memory.
   void fetch_keys(std::span<const Command> commands);
   // As applying the entry at `index` will.
-  void expire_fields(Index index);
+  void expire_fields(Version version);
 
   // Cold data was not delivered, so the results are void.
   bool is_aborted() const { return aborted_; }

@@ -22,7 +22,9 @@
 //   record                                       format(u8) generation applied term(u64)
 //                                                log time(i64) config; format 2 adds the
 //                                                cluster version(u32), and format 3 also the
-//                                                digest of the state(u64)
+//                                                digest of the state(u64). Format 4 has the
+//                                                cluster version, whether a digest follows(u8),
+//                                                the digest, and the last version(u64)
 #include <algorithm>
 #include <utility>
 
@@ -41,7 +43,8 @@ namespace {
 constexpr std::uint8_t kRecordFormat = 1;
 constexpr std::uint8_t kVersionedRecordFormat = 2;
 constexpr std::uint8_t kDigestRecordFormat = 3;
-constexpr unsigned kTagged = 128;  // in a row's kind
+constexpr std::uint8_t kTimedRecordFormat = 4;  // from cluster version 21 on
+constexpr unsigned kTagged = 128;               // in a row's kind
 
 template <class Int>
 Bytes typed_key(char type, Int number) {
@@ -111,9 +114,10 @@ void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   auto& s = *state_;
   s.has_stored_digest = with_digest;
   const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
-  auto& checkpoint = s.checkpoint.emplace(s.table, std::exchange(s.dropped, std::nullopt),
-                                          Record{s.generation, s.applied, s.term, s.log_time,
-                                                 Bytes(config), s.cluster_version, stored_digest});
+  auto& checkpoint =
+      s.checkpoint.emplace(s.table, std::exchange(s.dropped, std::nullopt),
+                           Record{s.generation, s.applied, s.term, s.log_time, Bytes(config),
+                                  s.cluster_version, stored_digest, s.versions.timed()});
   const auto put = [&](ByteView key, ByteView value) {
     checkpoint.encoder.piece_for(key.size() + value.size()).put(key, value);
   };
@@ -162,10 +166,12 @@ bool Machine::has_stored_digest() const { return state_->has_stored_digest; }
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  const bool versioned = record.cluster_version != 0 || record.digest;
-  put_fixed(bytes, record.digest ? kDigestRecordFormat
-                   : versioned   ? kVersionedRecordFormat
-                                 : kRecordFormat);
+  const bool is_timed = record.timed_version != Version();
+  const bool versioned = record.cluster_version != 0 || record.digest || is_timed;
+  put_fixed(bytes, is_timed        ? kTimedRecordFormat
+                   : record.digest ? kDigestRecordFormat
+                   : versioned     ? kVersionedRecordFormat
+                                   : kRecordFormat);
   put_fixed(bytes, record.generation.value());
   put_fixed(bytes, record.applied.value());
   put_fixed(bytes, record.term.value());
@@ -174,8 +180,14 @@ Bytes Machine::encode(const Record& record) {
   if (versioned) {
     put_fixed(bytes, record.cluster_version);
   }
+  if (is_timed) {
+    put_fixed(bytes, static_cast<std::uint8_t>(record.digest.has_value()));
+  }
   if (record.digest) {
     put_fixed(bytes, *record.digest);
+  }
+  if (is_timed) {
+    put_fixed(bytes, record.timed_version.packed);
   }
   return bytes;
 }
@@ -189,13 +201,17 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   record.term = Term(reader.fixed<std::uint64_t>());
   record.log_time = WallMs(reader.fixed<std::int64_t>());
   record.config = reader.bytes();
-  if (format == kVersionedRecordFormat || format == kDigestRecordFormat) {
+  const bool is_timed = format == kTimedRecordFormat;
+  if (format == kVersionedRecordFormat || format == kDigestRecordFormat || is_timed) {
     record.cluster_version = reader.fixed<std::uint32_t>();
   } else if (format != kRecordFormat) {
     return std::nullopt;
   }
-  if (format == kDigestRecordFormat) {
+  if (format == kDigestRecordFormat || (is_timed && reader.fixed<std::uint8_t>() != 0)) {
     record.digest = reader.fixed<std::uint64_t>();
+  }
+  if (is_timed) {
+    record.timed_version = {reader.fixed<std::uint64_t>()};
   }
   return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }
@@ -373,6 +389,7 @@ bool Machine::load_record(const Record& record) {
   s.applied = record.applied;
   s.term = record.term;
   s.log_time = record.log_time;
+  s.versions = VersionCounter(s.partition, record.timed_version);
   s.cluster_version = record.cluster_version;
   s.has_stored_digest = record.digest.has_value();
   return s.table.is_loaded();

@@ -93,8 +93,7 @@ void FieldTtls::set(Large& hash, ByteView field, std::optional<WallMs> deadline)
   }
 }
 
-void expire_fields(Table& table, WallMs now, Index index) {
-  const auto version = expiry_version(index);
+void expire_fields(Table& table, WallMs now, Version version) {
   auto left = kMaxFieldsExpiredPerEntry;
   for (const auto& key : table.expiring_hashes().due_keys(now, left)) {
     if (left == 0) {

@@ -49,8 +49,8 @@ class FieldTtls {
   const Chunks* map_;
 };
 
-// Removes the fields that are due, before the commands of the entry at `index` run.
-void expire_fields(Table& table, WallMs now, Index index);
+// Removes the fields that are due, before the commands of an entry run.
+void expire_fields(Table& table, WallMs now, Version version);
 // Removes those of these fields that are overdue because of that limit, so that a write never acts
 // on one. Returns whether there were any.
 bool expire_named_fields(Table& table, const Spot& spot, std::span<const ByteView> names,

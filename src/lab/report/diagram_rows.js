@@ -147,7 +147,7 @@ function add_state(line, state) {
     add(line, "span", state.clock, "clock").title = "Vector clock";
     if (dots && `[${dots}]` !== state.clock) add(line, "span", `version ${dots}`, "detail");
   } else if (state.index) {
-    add(line, "span", `index ${state.index}`, "clock").title = "Log index of the write";
+    add(line, "span", `index ${state.index}`, "clock").title = "Applied log index";
   }
 }
 

@@ -1,5 +1,5 @@
-// Finds out whether a key of an ordered partition was written about a second ago or later. A
-// version has a log index but no time, so the applied index is noted once a second.
+// Finds out whether a key of an ordered partition was written about a second ago or later. Old
+// versions have no time, so the partition's last version is noted once a second.
 #pragma once
 
 #include <map>
@@ -24,7 +24,7 @@ class RecentWrites {
  private:
   struct Note {
     Instant at;
-    std::map<PartitionId, Index> applied;
+    std::map<PartitionId, Version> last;
   };
 
   Note latest_;

@@ -104,13 +104,13 @@ std::optional<Unchecked> fill_position(const Session& session, const Request& re
     }
     record.partition = of_key;
     record.position = result->index;
-    record.tiebreak = record.is_write ? Version{result->version}.position() : 0;
+    record.tiebreak = record.is_write ? result->logged_at().position() : 0;
     return std::nullopt;
   }
   // A pop that timed out was never logged, but a ReadIndex round has shown its keys to be empty.
   record.is_write = record.is_write && receipt.path == Path::kLog;
   record.position = receipt.index.value();
-  record.tiebreak = record.is_write ? receipt.version.position() : 0;
+  record.tiebreak = record.is_write ? receipt.position : 0;
   return std::nullopt;
 }
 

@@ -167,7 +167,8 @@ void UserDirectory::enforce() {
 }
 
 bool UserDirectory::on_checkpoint(Index durable) {
-  return durable >= users_written_.index() &&
+  // The versions of group 0 are log positions.
+  return durable >= LogPosition{users_written_.packed}.index() &&
          std::exchange(durable_version_, applied_->version) != applied_->version;
 }
 

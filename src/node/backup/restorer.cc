@@ -28,7 +28,7 @@ constexpr ClientId kRestoreClient{1};
 
 class Unobserved final : public kv::Observer {
   ReplyWriter& before(ClientId, std::uint64_t, const Command&) override { return no_reply_; }
-  void after(ClientId, std::uint64_t, Version) override {}
+  void after(ClientId, std::uint64_t, LogPosition, Version) override {}
   void refused(ClientId, std::uint64_t) override {}
 
   NoReply no_reply_;
@@ -286,7 +286,7 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
   return write(batch, holders_of(partition.id));
 }
 
-// Each child continues at its parent's log index, so the versions of its keys keep rising.
+// Each child continues with its parent's record, so the versions of its keys keep rising.
 Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record record) {
   auto written = divider.finish(on_progress_);
   for (const auto child : divider.children()) {

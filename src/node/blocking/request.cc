@@ -313,7 +313,8 @@ void BlockingRequest::report_result(Session& session) const {
   if (const auto& applied = waiter_->applied) {
     const auto voters = applied->voters(deps_.metadata.voters().size());
     filled.path = Path::kLog;
-    filled.index = applied->version.index();
+    filled.index = applied->at.index();
+    filled.position = applied->at.position();
     filled.version = applied->version;
     filled.term = applied->term;
     filled.replicas = static_cast<std::uint8_t>(voters / 2 + 1);

@@ -439,7 +439,7 @@ void Waiters::on_written(Waiter& waiter) {
     finish(waiter, waiter.error);
   } else {  // another client was faster, or the pop was skipped
     waiter.reply.clear();
-    waiter.missed_at = waiter.applied->version.index();
+    waiter.missed_at = waiter.applied->at.index();
     waiter.applied.reset();
     waiter.saw_empty =
         waiter.saw_empty || (!waiter.follows_pop && waiter.command->demand().sources.size() == 1);

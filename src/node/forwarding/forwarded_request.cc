@@ -255,8 +255,7 @@ bool ForwardedRequest::passes_gate(Session& session) const {
   boost::container::small_vector<ReplyPosition, 1> positions;
   for (const auto& call : calls_) {
     const auto& result = call.result;
-    positions.push_back(
-        {call.partition, Index(result.index), Version{result.version}, result.path});
+    positions.push_back({call.partition, Index(result.index), result.logged_at(), result.path});
   }
   return session.pubsub.tracking.gate->admits(session, {positions.data(), positions.size()});
 }
@@ -377,7 +376,8 @@ void ForwardedRequest::fill_receipt(Receipt& receipt) const {
   receipt.coordinator = calls_.front().host;
   receipt.index = Index(result.index);
   receipt.version = Version{result.version};
-  receipt.tag = result.tag;
+  receipt.tag = result.has_position != 0 ? 0 : result.tag;
+  receipt.position = result.logged_at().position();
   receipt.term = Term(result.term);
   receipt.replicas = result.replicas;
   receipt.durable = result.durable != 0;

@@ -24,6 +24,10 @@ ReplyHead take_result(Session& lane, PartitionId partition, const Request& reque
                  .replicas = receipt.replicas,
                  .durable = static_cast<std::uint8_t>(receipt.durable),
                  .took_due_job = static_cast<std::uint8_t>(lane.has_due_job)};
+  if (receipt.seq != 0) {
+    head.has_position = 1;
+    head.tag = receipt.position;
+  }
   if (const auto& sources = lane.writes.sources(); !sources.empty()) {
     head.written_index = sources.begin()->second.position;
     head.written_acks = static_cast<std::uint8_t>(sources.begin()->second.acks);

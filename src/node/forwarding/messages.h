@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "kv/kept_reply.h"
+#include "model/entry.h"
 #include "model/level.h"
 
 namespace kvorum::node {
@@ -74,7 +75,14 @@ struct ReplyHead {
   Hit hit = Hit::kUnknown;
   Type type = Type::kReply;
   std::uint8_t took_due_job = 0;  // of a script, whose key only the host can see
-  std::uint8_t padding = 0;
+  // It is a logged write, and `tag` is its position in the entry. Release 0.8.0 never sets this,
+  // and its versions are log positions.
+  std::uint8_t has_position = 0;
+
+  LogPosition logged_at() const {
+    return has_position != 0 ? LogPosition::at(Index(index), static_cast<std::uint16_t>(tag))
+                             : LogPosition{version};
+  }
 };
 
 static_assert(std::has_unique_object_representations_v<CallHead> && sizeof(CallHead) == 20);

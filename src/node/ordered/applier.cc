@@ -177,9 +177,8 @@ ReplyWriter& Applier::begin_reply() {
   return applying_ ? deps_.listener.before_write(applying_) : no_reply_;
 }
 
-Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
-  if (auto reply =
-          deps_.long_replies.take({version.index(), deps_.state.machine->applied_term(), seq})) {
+Bytes Applier::write_recorded(std::uint64_t seq, Index index) {
+  if (auto reply = deps_.long_replies.take({index, deps_.state.machine->applied_term(), seq})) {
     recorded_ = std::move(*reply);
   }
   no_yield_.emplace();
@@ -203,23 +202,23 @@ Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
   return {};
 }
 
-void Applier::after(ClientId client, std::uint64_t seq, Version version) {
+void Applier::after(ClientId client, std::uint64_t seq, LogPosition at, Version version) {
   if (client == outbox().client() && !detached_) {
-    finish_reply(seq, version);
+    finish_reply(seq, at, version);
   }
   if (deps_.events.is_observed() && !detached_) {
-    for (const auto& read : deps_.events.after_command(version)) {
+    for (const auto& read : deps_.events.after_command(at, version)) {
       deps_.worker.run_read(*read, WallMs());
     }
   }
 }
 
-void Applier::finish_reply(std::uint64_t seq, Version version) {
-  auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, version);
+void Applier::finish_reply(std::uint64_t seq, LogPosition at, Version version) {
+  auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, at.index());
   if (applying_) {
     deps_.listener.after_write(std::exchange(applying_, {}),
-                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq,
-                                last_index_, outbox().client(), placed_voters_},
+                               {deps_.state.id, deps_.state.machine->applied_term(), at, version,
+                                seq, last_index_, outbox().client(), placed_voters_},
                                std::move(long_reply));
   }
   no_yield_.reset();

@@ -83,7 +83,7 @@ class Applier final : private kv::Observer {
  private:
   // kv::Observer
   ReplyWriter& before(ClientId client, std::uint64_t seq, const Command& command) override;
-  void after(ClientId client, std::uint64_t seq, Version version) override;
+  void after(ClientId client, std::uint64_t seq, LogPosition at, Version version) override;
   void refused(ClientId client, std::uint64_t) override;
 
   Outbox& outbox() { return deps_.proposer.outbox(); }
@@ -94,9 +94,9 @@ class Applier final : private kv::Observer {
   void take_from_outbox(std::uint64_t seq);
   // Returns where that command's reply goes.
   ReplyWriter& begin_reply();
-  void finish_reply(std::uint64_t seq, Version version);
+  void finish_reply(std::uint64_t seq, LogPosition at, Version version);
   // Returns the reply instead if it is long.
-  Bytes write_recorded(std::uint64_t seq, Version version);
+  Bytes write_recorded(std::uint64_t seq, Index index);
 
   Deps deps_;
   bool detached_ = false;

@@ -31,7 +31,7 @@ class KeyObserver {
   virtual void on_publish(PartitionId, ByteView /*channel*/, ByteView /*payload*/,
                           bool /*sharded*/) {}
   // After each command of the log, with a transaction or a script as one.
-  virtual void after_command(PartitionId, Version) {}
+  virtual void after_command(PartitionId, LogPosition, Version) {}
   // Follows that. The keys may be read, and the reads that it adds run before the next command.
   virtual void add_reads(PartitionId, Reads&) {}
   // A snapshot or a repair has replaced the keys; the entries in between were not reported.
@@ -67,10 +67,10 @@ class KeyEvents final : private kv::KeyListener {
         all_, [this](const KeyObserver* one) { return one->reserves_elements(partition_); });
   }
 
-  KeyObserver::Reads after_command(Version version) {
+  KeyObserver::Reads after_command(LogPosition at, Version version) {
     KeyObserver::Reads reads;
     for (auto* observer : active_) {
-      observer->after_command(partition_, version);
+      observer->after_command(partition_, at, version);
       observer->add_reads(partition_, reads);
     }
     return reads;

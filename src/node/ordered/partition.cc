@@ -518,7 +518,7 @@ void Partition::apply() {
       const auto at = deps_.runtime.now().mono;
       checkpointer_.on_applied(entry);
       proposer_.delay(checkpointer_.write_delay(entry));
-      if (machine().scripts().last_kept() == entry.index && raft().role() == raft::Role::kLeader) {
+      if (machine().has_kept_script() && raft().role() == raft::Role::kLeader) {
         // Other databases use this script too. The round announces the commit before a heartbeat.
         read_index_.request(ConnId(), at);
       }

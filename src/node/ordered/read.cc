@@ -125,7 +125,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
 }
 
 Result<void> OrderedRead::start(Session& session, const Command& command) {
-  started_at_ = target_.machine().applied();
+  started_at_ = target_.machine().last_version();
   prepare(session, command);
   // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
   // a write that is older than its bound: the write's node may learn of its commit when others have
@@ -174,7 +174,7 @@ void OrderedRead::restart_rounds(Session& session) {
   session.saw_newer_in.reset();
   for (std::size_t i = 0; i < session.started; ++i) {
     if (auto* read = session.queue[i].as<OrderedRead>(); read != nullptr && read->barrier_ != 0) {
-      read->started_at_ = read->target_.machine().applied();
+      read->started_at_ = read->target_.machine().last_version();
       read->barrier_ = read->rounds_of(read->target_).request(session.id, deps_.runtime.now().mono);
     }
   }
@@ -525,7 +525,8 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
     }
   }
   if (session.started > 1 && !session.started_in &&
-      (found.version != Version() ? found.version.index() : index) > started_at_) {
+      (found.version != Version() ? found.version : target.machine().last_version()) >
+          started_at_) {
     session.saw_newer_in = partition;
   }
   if (terms_.with_receipt) {

@@ -199,7 +199,7 @@ class OrderedRead : public DataRequest {
   std::uint64_t barrier_ = 0;             // the ReadIndex round that it waits for
   std::vector<std::uint64_t> barriers_;   // one for each partition, if it reads all
   Index at_least_;                        // the applied index that it waits for
-  Index started_at_;                      // the applied index when it began to wait
+  Version started_at_;                    // the last version when it began to wait
   Index short_at_;  // the applied index at which its range was too short for a task
   SavedKey key_;
   std::unique_ptr<Scan> walk_;

@@ -21,7 +21,8 @@ class WriteListener {
   struct Applied {
     PartitionId partition;
     Term term;
-    Version version;
+    LogPosition at;
+    Version version;  // 0 if it has changed no key
     std::uint64_t seq = 0;
     Index last_index;               // of the write's entry, or of the last part of its series
     ClientId client = {};           // whose number `seq` is

@@ -93,20 +93,21 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   const auto voters = applied.voters(deps_.metadata.voters().size());
   session->writes.add_committed(applied.partition, applied.last_index, voters);
   if (!write.on_applied()) {
-    return session->raise_bound(applied.partition, applied.version.index());
+    return session->raise_bound(applied.partition, applied.at.index());
   }
   auto& receipt = session->receipt;
   write.begin_receipt(receipt);
   receipt.path = Path::kLog;
   receipt.partition = applied.partition;
-  receipt.index = applied.version.index();
+  receipt.index = applied.at.index();
+  receipt.position = applied.at.position();
   receipt.version = applied.version;
   receipt.term = applied.term;
   receipt.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
   receipt.durable = deps_.runtime.options().durable;
   receipt.client = applied.client.value();
   receipt.seq = applied.seq;
-  session->see(applied.partition, applied.version.index());
+  session->see(applied.partition, applied.at.index());
   write.on_replied(long_reply.size());
   if (!long_reply.empty()) {
     auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),

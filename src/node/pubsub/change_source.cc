@@ -99,7 +99,8 @@ void ChangeSource::add(PartitionId id, std::optional<ByteView> key) {
   source.unsent.changes.push_back({Bytes(*key), end_of_entry(partition->machine().applied())});
 }
 
-void ChangeSource::after_command(PartitionId partition, Version version) {
+void ChangeSource::after_command(PartitionId partition, LogPosition logged_at,
+                                 Version /*version*/) {
   const auto found = sources_.find(partition);
   if (found == sources_.end()) {
     return;
@@ -107,7 +108,7 @@ void ChangeSource::after_command(PartitionId partition, Version version) {
   auto& changes = found->second.unsent.changes;
   for (auto i = std::exchange(found->second.command_begin, {}).value_or(changes.size());
        i < changes.size(); ++i) {
-    changes[i].version = version;
+    changes[i].logged_at = logged_at;
     changes[i].is_exact = true;
   }
 }

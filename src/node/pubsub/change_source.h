@@ -38,7 +38,7 @@ class ChangeSource final : public KeyObserver {
   bool observes(PartitionId partition) const override { return sources_.contains(partition); }
   void on_key_changed(PartitionId partition, ByteView key) override;
   void on_flush(PartitionId partition) override;
-  void after_command(PartitionId partition, Version version) override;
+  void after_command(PartitionId partition, LogPosition logged_at, Version /*version*/) override;
   void on_state_replaced(PartitionId partition) override { sources_.erase(partition); }
 
  private:

@@ -11,7 +11,7 @@ std::size_t RecentChannels::entry_bytes(ByteView name) {
   return kTreeNodeBytes<Channels::value_type> + string_bytes(name.size());
 }
 
-void RecentChannels::add(const Publication& message, LogPosition position) {
+void RecentChannels::add(const Publication& message, EntryPosition position) {
   if (channels_.insert_or_assign({message.kind, Bytes(message.channel)}, position).second) {
     bytes_ += entry_bytes(message.channel);
   }
@@ -21,9 +21,9 @@ void RecentChannels::add(const Publication& message, LogPosition position) {
 }
 
 void RecentChannels::forget_older_half() {
-  std::vector<LogPosition> positions;
-  each([&](const Publication&, LogPosition last) { positions.push_back(last); });
-  std::ranges::sort(positions, {}, &LogPosition::index);
+  std::vector<EntryPosition> positions;
+  each([&](const Publication&, EntryPosition last) { positions.push_back(last); });
+  std::ranges::sort(positions, {}, &EntryPosition::index);
   forgotten_ = positions[(positions.size() - 1) / 2];
   std::erase_if(channels_, [this](const auto& entry) {
     const bool is_old = entry.second.index <= forgotten_.index;
@@ -34,12 +34,12 @@ void RecentChannels::forget_older_half() {
 
 Bytes RecentChannels::encode() const {
   Bytes out;
-  const auto put_position = [&out](LogPosition position) {
+  const auto put_position = [&out](EntryPosition position) {
     put_varint(out, position.term.value());
     put_varint(out, position.index.value());
   };
   put_position(forgotten_);
-  each([&](const Publication& channel, LogPosition last) {
+  each([&](const Publication& channel, EntryPosition last) {
     put_varint(out, index_of(channel.kind));
     put_bytes(out, channel.channel);
     put_position(last);
@@ -50,7 +50,7 @@ Bytes RecentChannels::encode() const {
 std::optional<RecentChannels> RecentChannels::decode(ByteView bytes) {
   Reader reader(bytes);
   const auto take_position = [&reader] {
-    return LogPosition{Term(reader.varint()), Index(reader.varint())};
+    return EntryPosition{Term(reader.varint()), Index(reader.varint())};
   };
   RecentChannels recent(take_position());
   while (reader.ok() && !reader.done()) {

@@ -11,7 +11,7 @@
 
 namespace kvorum::node {
 
-struct LogPosition {
+struct EntryPosition {
   Term term = {};
   Index index = {};
 };
@@ -22,11 +22,11 @@ class RecentChannels {
   static constexpr std::size_t kMaxBytes = std::size_t{32} << 10;
 
   RecentChannels() = default;
-  explicit RecentChannels(LogPosition forgotten) : forgotten_(forgotten) {}
+  explicit RecentChannels(EntryPosition forgotten) : forgotten_(forgotten) {}
 
-  void add(const Publication& message, LogPosition position);
+  void add(const Publication& message, EntryPosition position);
   // Up to here, any channel may have had messages.
-  LogPosition forgotten() const { return forgotten_; }
+  EntryPosition forgotten() const { return forgotten_; }
   // Calls visit(channel, position of its last message).
   template <class Visit>
   void each(Visit visit) const {
@@ -40,12 +40,12 @@ class RecentChannels {
   static std::optional<RecentChannels> decode(ByteView bytes);
 
  private:
-  using Channels = std::map<std::pair<TopicKind, Bytes>, LogPosition>;
+  using Channels = std::map<std::pair<TopicKind, Bytes>, EntryPosition>;
 
   static std::size_t entry_bytes(ByteView name);
   void forget_older_half();
 
-  LogPosition forgotten_;
+  EntryPosition forgotten_;
   Channels channels_;
   std::size_t bytes_ = 0;
 };

@@ -62,16 +62,16 @@ enum class TrackingDemand : std::uint8_t {
   kChanges = 2,  // and the changed keys of the other partitions
 };
 
-// No command of that entry has a later version.
-inline Version end_of_entry(Index index) { return Version::at(index, UINT16_MAX); }
+// No command of that entry has a later position.
+inline LogPosition end_of_entry(Index index) { return LogPosition::at(index, UINT16_MAX); }
 
 struct ChangedKey {
   Bytes key;
-  Version version;
-  bool is_exact = false;  // the version is that of the command, and not just the end of its entry
+  LogPosition logged_at;
+  bool is_exact = false;  // the position is that of the command, and not just the end of its entry
 
   static void each_field(auto& self, auto& field) {
-    field(self.key, self.version.packed, self.is_exact);
+    field(self.key, self.logged_at.packed, self.is_exact);
   }
 };
 

@@ -260,7 +260,7 @@ void RelayedLogs::receive_message(Stream& stream, const RelayRecord& record, boo
   }
 }
 
-bool RelayedLogs::Stream::has_received(LogPosition position) const {
+bool RelayedLogs::Stream::has_received(EntryPosition position) const {
   const auto reported = progress.find(position.term);
   return position.term <= ended ||
          (reported != progress.end() && position.index <= reported->second);
@@ -274,7 +274,7 @@ RelayedLogs::Gap RelayedLogs::gap_before(const HeldTerm& held, const Stream& str
     return {.is_unlimited = true};
   }
   Gap gap;
-  held.recent->each([&](const Publication& channel, LogPosition last) {
+  held.recent->each([&](const Publication& channel, EntryPosition last) {
     if (!stream.has_received(last) && local_.wants(channel)) {
       gap.channels.push_back(channel);
     }

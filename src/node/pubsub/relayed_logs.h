@@ -85,7 +85,7 @@ class RelayedLogs {
     std::map<Term, Index> progress;  // of the later terms
     std::map<Term, HeldTerm> held;
 
-    bool has_received(LogPosition position) const;
+    bool has_received(EntryPosition position) const;
   };
   // All records of a partition since a message overtook the local replica's log.
   struct EarlyRecords {

@@ -10,19 +10,21 @@
 namespace kvorum::node {
 namespace {
 
-// The version of the connection's first request, if that is a logged write.
-std::optional<Version> version_written_by(const Session& session, const ReplyPosition& position) {
+// The position of the connection's first request, if that is a logged write.
+std::optional<LogPosition> position_written_by(const Session& session,
+                                               const ReplyPosition& position) {
   const bool is_logged = session.queue.front().request->access == Request::Access::kWrite &&
-                         position.path == Path::kLog && position.version.index() == position.index;
-  return is_logged ? std::optional(position.version) : std::nullopt;
+                         position.path == Path::kLog &&
+                         position.logged_at.index() == position.index;
+  return is_logged ? std::optional(position.logged_at) : std::nullopt;
 }
 
 // Whether the reply to the connection's first request may be older than that change.
-bool precedes_change(const Session& session, const ReplyPosition& position, Version change) {
+bool precedes_change(const Session& session, const ReplyPosition& position, LogPosition change) {
   if (change.index() != position.index) {
     return change.index() > position.index;
   }
-  if (const auto own = version_written_by(session, position)) {
+  if (const auto own = position_written_by(session, position)) {
     return change > *own || (change == *own && !session.pubsub.tracking.no_loop);
   }
   // A read that is pipelined with a write can run in the middle of the write's entry.
@@ -34,13 +36,13 @@ bool precedes_change(const Session& session, const ReplyPosition& position, Vers
 
 }  // namespace
 
-void ChangeHistory::add(ByteView key, Version version) {
+void ChangeHistory::add(ByteView key, LogPosition logged_at) {
   slots_.resize(kSlots);
   auto& slot = slots_[checksum(key) % kSlots];
-  slot = std::max(slot, version);
+  slot = std::max(slot, logged_at);
 }
 
-Version ChangeHistory::last_change(ByteView key) const {
+LogPosition ChangeHistory::last_change(ByteView key) const {
   return slots_.empty() ? floor_ : std::max(floor_, slots_[checksum(key) % kSlots]);
 }
 
@@ -122,9 +124,10 @@ void RemoteTracking::receive(const RelayRecord& record) {
     deps_.tracking.invalidate_all();
   }
   for (const auto& change : range->changes) {
-    if (change.version.index() > relay.position) {  // the ranges of two leaders overlap
-      relay.history.add(change.key, change.version);
-      deps_.tracking.on_remote_change(id, change.key, change.is_exact ? change.version : Version());
+    if (change.logged_at.index() > relay.position) {  // the ranges of two leaders overlap
+      relay.history.add(change.key, change.logged_at);
+      deps_.tracking.on_remote_change(id, change.key,
+                                      change.is_exact ? change.logged_at : LogPosition());
     }
   }
   if (range->through >= relay.position) {
@@ -182,7 +185,7 @@ bool RemoteTracking::admits(Session& session, std::span<const ReplyPosition> pos
   for (const auto& position : positions) {
     if (session.pubsub.tracking.no_loop && position.path != Path::kNone) {
       deps_.tracking.release_withheld(session, position.partition, position.index,
-                                      version_written_by(session, position));
+                                      position_written_by(session, position));
     }
   }
   const auto& reads = session.queue.front().request->reads;

@@ -24,16 +24,16 @@ class ChangeHistory {
   // Any key may have changed up to the end of that entry.
   explicit ChangeHistory(Index begin) : floor_(end_of_entry(begin)) {}
 
-  void add(ByteView key, Version version);
+  void add(ByteView key, LogPosition logged_at);
   void add_flush(Index index) { floor_ = std::max(floor_, end_of_entry(index)); }
-  Version last_change(ByteView key) const;
-  std::size_t memory_bytes() const { return slots_.size() * sizeof(Version); }
+  LogPosition last_change(ByteView key) const;
+  std::size_t memory_bytes() const { return slots_.size() * sizeof(LogPosition); }
 
  private:
   static constexpr std::size_t kSlots = 1024;
 
-  Version floor_;
-  std::vector<Version> slots_;  // empty until the first change
+  LogPosition floor_;
+  std::vector<LogPosition> slots_;  // empty until the first change
 };
 
 class RemoteTracking final : public ReplyGate, public KeyObserver {

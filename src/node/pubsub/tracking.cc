@@ -207,7 +207,7 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   }
 }
 
-void Tracking::on_remote_change(PartitionId partition, ByteView key, Version write) {
+void Tracking::on_remote_change(PartitionId partition, ByteView key, LogPosition write) {
   on_change(key, {partition, ConnId(), write});
 }
 
@@ -239,10 +239,10 @@ bool Tracking::withholds(const Session& session, ByteView key, const Writer& wri
     return false;
   }
   // The reply to a forwarded write waits for its changes, so its request is still queued.
-  if (writer.version == Version() || session.queue.empty()) {
+  if (writer.logged_at == LogPosition() || session.queue.empty()) {
     return writer.conn == session.id;
   }
-  auto& write = clients_.at(session.id).withheld[{writer.partition, writer.version}];
+  auto& write = clients_.at(session.id).withheld[{writer.partition, writer.logged_at}];
   write.keys.emplace_back(key);
   write.charge = {*session.account, MemoryKind::kTracking,
                   std::max(write.charge.bytes(), kTreeNodeBytes<WithheldWrites::value_type>) +
@@ -251,16 +251,16 @@ bool Tracking::withholds(const Session& session, ByteView key, const Writer& wri
 }
 
 void Tracking::release_withheld(Session& session, PartitionId partition, Index index,
-                                std::optional<Version> own) {
+                                std::optional<LogPosition> own) {
   auto& withheld = clients_.at(session.id).withheld;
   if (own) {
     withheld.erase({partition, *own});
   }
   // A read ahead of a write can have the index of the write's entry.
   const auto end = own                        ? *own
-                   : session.queue.size() > 1 ? Version::at(index, 0)
+                   : session.queue.size() > 1 ? LogPosition::at(index, 0)
                                               : end_of_entry(index);
-  for (auto write = withheld.lower_bound({partition, Version()});
+  for (auto write = withheld.lower_bound({partition, LogPosition()});
        write != withheld.end() && write->first < std::pair(partition, end);) {
     write = send_withheld(session, write);
   }

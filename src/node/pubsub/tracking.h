@@ -42,12 +42,12 @@ class Tracking final : public KeyObserver {
   // partition has changed since the reply was computed.
   void on_read(const Session& session, std::optional<PartitionId> partition, Args keys,
                bool outdated);
-  // In a partition that another node has applied. `write` is the command's version, if known.
-  void on_remote_change(PartitionId partition, ByteView key, Version write);
+  // In a partition that another node has applied. `write` is the command's position, if known.
+  void on_remote_change(PartitionId partition, ByteView key, LogPosition write);
   // Before a forwarded reply to a NOLOOP client. Drops the invalidations of its own write, and
   // sends the withheld ones that no later reply can claim.
   void release_withheld(Session& session, PartitionId partition, Index index,
-                        std::optional<Version> own);
+                        std::optional<LogPosition> own);
   void invalidate_all();
   // The same only for the BCAST clients, which may fill their caches through other connections.
   void invalidate_broadcast();
@@ -77,8 +77,8 @@ class Tracking final : public KeyObserver {
  private:
   struct Writer {
     PartitionId partition = {};
-    ConnId conn = {};      // of this node
-    Version version = {};  // of a command that another node has applied
+    ConnId conn = {};            // of this node
+    LogPosition logged_at = {};  // of a command that another node has applied
 
     friend auto operator<=>(const Writer&, const Writer&) = default;
   };
@@ -88,7 +88,7 @@ class Tracking final : public KeyObserver {
     Charge charge;
     bool is_old = false;  // it is sent at the next tick
   };
-  using WithheldWrites = std::map<std::pair<PartitionId, Version>, Withheld>;
+  using WithheldWrites = std::map<std::pair<PartitionId, LogPosition>, Withheld>;
   struct Client {
     std::set<Bytes> prefixes;
     // Changed by its running transaction or script, which may have read them before.

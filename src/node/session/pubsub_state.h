@@ -18,7 +18,7 @@ struct Session;
 struct ReplyPosition {
   PartitionId partition = {};
   Index index = {};
-  Version version = {};
+  LogPosition logged_at = {};
   Path path = Path::kNone;  // the call has failed
 };
 

@@ -25,8 +25,7 @@ TEST_F(ForwardingTest, PipelinesKeepTheirOrderAtEveryNode) {
 TEST_F(ForwardingTest, ReceiptsTokensAndWaitDescribeTheWrite) {
   auto writer = plain(origin);
   const auto reply = writer.ask("KV.RECEIPT SET b 1");
-  const auto index =
-      cluster->node(leader(1)).node->machine(PartitionId(1))->version_of("b").index().value();
+  const auto index = cluster->node(leader(1)).node->machine(PartitionId(1))->applied().value();
   EXPECT_THAT(reply,
               testing::AllOf(StartsWith("[OK"), HasSubstr(fmt::format("\"index\" {}", index)),
                              HasSubstr("disk-quorum"),

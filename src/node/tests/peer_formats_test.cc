@@ -195,7 +195,7 @@ std::vector<Golden> partition_messages() {
            TransitionStep::kReconcile, false, PartitionId(2), 0x1234, 5, {NodeId(1), NodeId(12)}},
        "7401000234120000000000000504312c3132"},
       {RelayFrame{300, 2, 3, 4, 5, 6, "records"}, "5fac0202030405067265636f726473"},
-      {ChangedRange{Index(1), Index(300), true, Index(2), {{"k", Version{70000}, true}}},
+      {ChangedRange{Index(1), Index(300), true, Index(2), {{"k", LogPosition{70000}, true}}},
        "01ac020102016bf0a20401"},
   };
 }

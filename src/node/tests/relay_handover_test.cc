@@ -194,7 +194,7 @@ TEST(RecentChannels, KeepsEveryChannelAfterTheForgottenPosition) {
   const auto copy = RecentChannels::decode(encoded);
   ASSERT_TRUE(copy);
   std::uint64_t kept = 0;
-  copy->each([&](const Publication& channel, LogPosition last) {
+  copy->each([&](const Publication& channel, EntryPosition last) {
     EXPECT_EQ(channel.channel, std::to_string(last.index.value()));
     ++kept;
   });

@@ -126,8 +126,8 @@ TEST(Version, IsNamedByTheEntriesOfOrdinaryWrites) {
   TestCluster cluster(1);
   cluster.wait_leader();
   ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
-  ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
-  const auto index = cluster.node(1).node->machine(PartitionId(1))->version_of("k").index();
+  const auto receipt = cluster.ask(1, "KV.RECEIPT SET k 1");
+  const Index index(std::stoull(words(receipt.substr(receipt.find("\"index\""))).at(1)));
   const auto entries = cluster.node(1).store->read_log(PartitionId(1), index, index, 0).value();
   Reader reader(*entries.at(0).payload);
   EXPECT_EQ(decode_run_head(reader).value().version, kNewestVersion);
