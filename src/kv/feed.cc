@@ -35,7 +35,8 @@ class FeedAppender {
         spot_(find_feed(table)),
         stream_(table.change(spot_)),
         version_(version),
-        first_id_{static_cast<std::uint64_t>(now.value()), epoch() * kFeedEpochSize} {}
+        first_id_{static_cast<std::uint64_t>(table.clock_offset().to_system(now).value()),
+                  epoch() * kFeedEpochSize} {}
   ~FeedAppender() { table_.changed(spot_, version_); }
   FeedAppender(const FeedAppender&) = delete;
   FeedAppender& operator=(const FeedAppender&) = delete;

@@ -53,6 +53,9 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   table.collect_touched_keys(true);
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
+  if (const auto offset = ClockOffset::of(entry)) {
+    table.set_clock_offset(*offset);
+  }
   state_->versions.begin_entry(entry.index, state_->log_time);
   const auto expiry = state_->versions.expiry();
   expire_fields(table, state_->log_time, expiry);
@@ -473,6 +476,7 @@ const Feed* Machine::feed() const { return state_->table.feed().get(); }
 Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }
 Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }
+ClockOffset Machine::clock_offset() const { return state_->table.clock_offset(); }
 Version Machine::last_version() const {
   return locked_ ? locked_->last_version : state_->versions.last(state_->applied);
 }

@@ -4,7 +4,7 @@
 //
 // Log time. Every entry carries a stamp (node/cluster/log_clock.h). A row whose deadline <= the
 // stamp of the last applied entry is gone, for reads and writes alike. Relative deadlines become
-// absolute here: stamp + ttl.
+// absolute here: stamp + ttl. Absolute ones are converted with the ClockOffset.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +20,7 @@
 #include "kv/lookups.h"
 #include "kv/options.h"
 #include "kv/subscribers.h"
+#include "model/clock_offset.h"
 #include "model/command.h"
 #include "model/entry.h"
 #include "model/expiring.h"
@@ -94,7 +95,7 @@ class Machine {
   Machine& operator=(Machine&&) noexcept;
 
   // Applies the entry at applied() + 1. kConfig and kEmpty entries only move index, term and log
-  // time.
+  // time, and may set the clock offset.
   //
   // Runs (model/command.h) are applied go-back-N: the machine keeps, per node client, the next
   // number it expects. A run that lies wholly below it is skipped in silence, the part below of an
@@ -195,6 +196,7 @@ class Machine {
   Index applied() const;
   Term applied_term() const;
   WallMs log_time() const;
+  ClockOffset clock_offset() const;
   // No key has a higher version, and all later writes have.
   Version last_version() const;
   // Whether the last entry has stored a script's text.
@@ -250,6 +252,7 @@ class Machine {
     std::uint32_t cluster_version = 0;
     std::optional<std::uint64_t> digest = std::nullopt;  // state_digest() of the checkpoint
     Version timed_version = {};                          // VersionCounter::timed()
+    ClockOffset clock_offset = {};
   };
   static Bytes encode(const Record& record);
   static std::optional<Record> decode(ByteView bytes);

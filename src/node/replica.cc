@@ -353,6 +353,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
 }
 
 void Replica::refresh_metadata() {
+  leaderless_.replica.set_clock_offset(cluster_.clock.offset());
   const auto first_new = cluster_.metadata.keyspaces().next_partition;
   if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.founders())) {
     dispatch_.transactions.abort_in_new_keyspaces(sessions_, first_new);

@@ -6,6 +6,7 @@
 #include "app/sync/temp_file.h"
 #include "kv/rdb/export.h"
 #include "kv/storage/stored_row.h"
+#include "model/meta.h"
 #include "node/backup/checker.h"
 #include "node/backup/rdb_layout.h"
 #include "rdb/writer.h"
@@ -60,7 +61,9 @@ class BackupConverter {
   Result<Snapshot> run() {
     piece_ = rdb::kFileSignature;
     piece_ += layout_.partition_header(keyspace_.first_partition).value_or(Bytes());
-    node::BackupChecker checker([this](const auto&, const auto&) { return convert_partition(); });
+    node::BackupChecker checker([this](const node::BackupPartition& partition, const auto&) {
+      return convert_partition(partition);
+    });
     for (auto frame = frames_.next(); !frame || *frame; frame = frames_.next()) {
       const auto added = frame.and_then([&](const auto& read) {
         return checker.add(*read).and_then([&] { return add(*read); });
@@ -82,9 +85,9 @@ class BackupConverter {
     if (records == nullptr || !keyspace_.has(records->partition)) {
       return {};
     }
-    return keyspace_.leaderless()
-               ? layout_.put_keys(records->partition, records->records, now_, piece_, true)
-               : cursor_.add(frames_.in_file(records->records));
+    return keyspace_.leaderless() ? layout_.put_keys(records->partition, records->records, now_,
+                                                     leaderless_offset_, piece_, true)
+                                  : cursor_.add(frames_.in_file(records->records));
   }
 
   bool concerns_other_keyspace(ByteView warning) const {
@@ -93,13 +96,16 @@ class BackupConverter {
   }
 
   // Its digest has been checked. The cursor is empty if it belongs to another keyspace.
-  Result<void> convert_partition() {
+  Result<void> convert_partition(const node::BackupPartition& partition) {
+    if (partition.id == kMetaPartition) {
+      leaderless_offset_ = partition.record.clock_offset;
+    }
     auto cursor = std::exchange(cursor_, {});
     Result<void> converted;
     cursor.seek({&kv::kRowType, 1});
     while (converted && cursor.valid() && kv::Machine::is_client_key(cursor.key())) {
       node::put_rdb_tag(kv::decode_row(cursor.value()).value_or(kv::StoredRow()).tag, piece_);
-      const kv::ExportLimits one_key{piece_.size() + 1, SIZE_MAX};
+      const kv::ExportLimits one_key{piece_.size() + 1, SIZE_MAX, partition.record.clock_offset};
       converted = kv::export_keys(cursor, one_key, piece_);
       if (converted && piece_.size() >= kBackupPieceBytes) {
         converted = flush();
@@ -127,6 +133,7 @@ class BackupConverter {
   const Keyspace& keyspace_;
   node::RdbLayout layout_;
   WallMs now_;
+  ClockOffset leaderless_offset_;
   TempFile file_;
   rdb::ReadOptions options_;
   BackupCursor cursor_;

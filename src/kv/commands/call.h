@@ -23,7 +23,7 @@ struct CallStep {
   Table* target;  // the same, where it may be changed
   std::size_t max_value_bytes;
   Version version;
-  WallMs now;
+  WallMs now;  // log time
   ReplyWriter& reply;
   Scripts& scripts;
   const KeyRef* first = nullptr;  // of the first argument, if that has been hashed

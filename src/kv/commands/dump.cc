@@ -23,7 +23,7 @@ Bytes rdb_payload(const Table& table, const Row& row) {
   Bytes payload;
   payload.reserve(row.value_size() + kFramingBytes);
   put_fixed(payload, descriptor.rdb_encoding(value));
-  descriptor.write_rdb(payload, value);
+  descriptor.write_rdb(payload, value, table.clock_offset());
   rdb::seal_payload(payload);
   return payload;
 }
@@ -185,7 +185,8 @@ void restore(const CallStep& step) {
   if (!value) {
     return;
   }
-  const WallMs deadline((options->absolute ? 0 : step.now.value()) + *ttl);
+  const auto deadline =
+      options->absolute ? step.table.clock_offset().to_log(WallMs(*ttl)) : step.now + *ttl;
   const auto lives = *ttl > 0 ? std::optional(deadline) : std::nullopt;
   if (*ttl > 0 && deadline <= step.now) {
     erase(step, step.arg(0));

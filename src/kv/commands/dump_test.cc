@@ -96,6 +96,43 @@ TEST_F(DumpTest, DumpReturnsOnlyWhatRestoreTakesUnderTheSameMemoryLimit) {
   EXPECT_THAT(run("DUMP z"), HasSubstr("needs more than 65536 bytes"));
 }
 
+TEST_F(DumpTest, PayloadsAndExportsHaveSystemTimes) {
+  const ClockOffset offset{500'000};
+  log_.apply(offset.encode(), EntryType::kEmpty);
+  ASSERT_EQ(run("HSETEX h PX 7000 FIELDS 1 f v"), ":1");
+  ASSERT_EQ(run("XADD s * f v"), "\"1500000-0\"");
+  run("XGROUP CREATE s g 0");
+  run("XREADGROUP GROUP g c STREAMS s >");
+  log_.apply(Spec{Op::kExpire, {"h"}, kRelativeTtl, 9000});
+  const auto hash = dump("h");
+  const auto stream = dump("s");
+
+  const auto store = store::open_mem();
+  checkpoint(machine_, *store);
+  EXPECT_EQ(reload(*store, {}).clock_offset().ms, offset.ms);
+  Bytes file;
+  ASSERT_TRUE(export_keys(*store->rows(kTestPartition, machine_.generation()),
+                          {SIZE_MAX, SIZE_MAX, offset}, file));
+  for (const std::int64_t deadline : {1'507'000, 1'509'000}) {
+    Bytes encoded;
+    put_fixed(encoded, deadline);
+    EXPECT_THAT(file, HasSubstr(encoded));
+  }
+
+  log_.apply(ClockOffset{502'000}.encode(), EntryType::kEmpty);
+  EXPECT_EQ(run("HPTTL h FIELDS 1 f"), "[:7000]");
+  ASSERT_EQ(
+      run(Spec{
+          Op::kCall, {"h", "1509000", hash, "REPLACE", "ABSTTL"}, 0, spec_from("RESTORE").number}),
+      "+OK");
+  EXPECT_EQ(run("HPTTL h FIELDS 1 f"), "[:5000]");
+  EXPECT_EQ(log_.read({Op::kTtl, {"h"}, 0, 1}), ":7000");
+  ASSERT_EQ(run(Spec{Op::kCall, {"s", "0", stream, "REPLACE"}, 0, spec_from("RESTORE").number}),
+            "+OK");
+  EXPECT_THAT(run("XPENDING s g - + 1"), HasSubstr(":2000"));
+  EXPECT_THAT(run("XINFO STREAM s FULL"), HasSubstr("\"seen-time\", :1500000"));
+}
+
 TEST_F(DumpTest, AnExportHasTheSameValuesAsDumpAndRefusesACollectionAboveItsLimit) {
   for (int i = 0; i < 1000; ++i) {
     run(fmt::format("RPUSH large {:020}", i));

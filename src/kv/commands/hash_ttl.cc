@@ -43,7 +43,10 @@ std::optional<WallMs> parse_field_deadline(const CallStep& step, std::size_t at,
            fmt::format("invalid expire time in '{}' command", cmd::spec_of(step.command).name));
     return std::nullopt;
   }
-  return WallMs(base + *time * unit.ms);
+  const WallMs named(base + *time * unit.ms);
+  return unit.is_relative
+             ? named
+             : std::min(step.table.clock_offset().to_log(named), WallMs(kMaxFieldDeadlineMs));
 }
 
 // For the commands that have nothing between the key and FIELDS, and nothing after the fields.
@@ -318,7 +321,8 @@ void report_field_ttls(const CallStep& step, TimeUnit unit) {
     return;
   }
   const FieldTtls ttls(hash->large());
-  const auto base = unit.is_relative ? step.now.value() : 0;
+  const auto base =
+      unit.is_relative ? step.now.value() : step.table.clock_offset().to_log(WallMs()).value();
   step.reply.array(fields->size());
   for (auto at = fields->first; at < fields->end; ++at) {
     if (const auto deadline = ttls.of(step.arg(at))) {

@@ -97,7 +97,9 @@ void get_range(const Command& command, const ReadStep& step) {
 
 void reply_time(const Command& command, const ReadStep& step) {
   const auto* row = step.table.find(command.args[0]);
-  step.reply.integer(row == nullptr ? -2 : time_of(step.table.deadline(*row), command, step.now));
+  step.reply.integer(row == nullptr ? -2
+                                    : time_of(step.table.deadline(*row), command, step.now,
+                                              step.table.clock_offset()));
 }
 
 void search(const Command& command, const ReadStep& step) {
@@ -110,7 +112,7 @@ void search(const Command& command, const ReadStep& step) {
   step.reply.array(3);
   reply_whole(step.table, *row, step.reply);
   step.reply.integer(static_cast<std::int64_t>(row->version().packed));
-  step.reply.integer(deadline ? deadline->value() : -1);
+  step.reply.integer(deadline ? step.table.clock_offset().to_system(*deadline).value() : -1);
 }
 
 void random_key(const Command& command, const ReadStep& step) {
@@ -373,7 +375,8 @@ ByteView range_of(ByteView value, const Command& command) {
   return value.substr(range.first, range.size());
 }
 
-std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now) {
+std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now,
+                     ClockOffset offset) {
   if (!deadline) {
     return -1;
   }
@@ -381,6 +384,8 @@ std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, Wal
   if (command.op == Op::kTtl) {
     // The row is there until log time says otherwise, so what remains may already be nothing.
     ms = __builtin_sub_overflow(ms, now.value(), &ms) ? INT64_MAX : std::max<std::int64_t>(ms, 0);
+  } else {
+    ms = offset.to_system(*deadline).value();
   }
   const auto unit = std::max<std::int64_t>(command.number, 1);
   return ms / unit + (ms % unit >= (unit + 1) / 2 && unit > 1 ? 1 : 0);

@@ -211,7 +211,7 @@ void read_dump(const Command& command, const ReadStep& step) {
     step.reply.bulk(row->key());
     reply_whole(step.table, *row, step.reply);
     step.reply.integer(static_cast<std::int64_t>(row->version().packed));
-    step.reply.integer(deadline ? deadline->value() : -1);
+    step.reply.integer(deadline ? step.table.clock_offset().to_system(*deadline).value() : -1);
   }
 }
 

@@ -43,12 +43,13 @@ Result<void> parse_claim_option(const CallStep& step, std::size_t& i, ClaimOptio
     return fail(ErrorCode::kGeneric, "Invalid {} option argument for XCLAIM", name);
   }
   const auto now = step.now.value();
+  const auto offset = step.table.clock_offset();
   if (name == "RETRYCOUNT") {
     options.deliveries = *value;
-  } else if (*value < 0 || *value > now) {
+  } else if (*value < 0 || *value > offset.to_system(step.now).value()) {
     options.delivered_ms = now;
   } else {
-    options.delivered_ms = name == "IDLE" ? now - *value : *value;
+    options.delivered_ms = name == "IDLE" ? now - *value : offset.to_log_if_set(*value);
   }
   return {};
 }

@@ -307,7 +307,7 @@ void xadd(const CallStep& step) {
     }
   }
   const auto last = *found ? (*found)->header().last_id : kMinStreamId;
-  const auto id = choose_id(*requested, last, step.now);
+  const auto id = choose_id(*requested, last, step.table.clock_offset().to_system(step.now));
   if (refused(step, id)) {
     return;
   }

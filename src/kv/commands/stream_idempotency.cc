@@ -9,7 +9,8 @@ namespace {
 
 // Entries whose IDs are at least this are still recognized.
 StreamId oldest_remembered(const CallStep& step, const IdempotencyLimits& limits) {
-  const auto now = static_cast<std::uint64_t>(step.now.value());
+  const auto now =
+      static_cast<std::uint64_t>(step.table.clock_offset().to_system(step.now).value());
   return {now - std::min(now, 1000 * limits.seconds), 0};
 }
 

@@ -75,8 +75,9 @@ void reply_overview(ReplyWriter& reply, const Stream& stream) {
   entry_field("last-entry", stream.header().newest_id);
 }
 
-void reply_full_group(ReplyWriter& reply, const Stream& stream, const ConsumerGroup& group,
+void reply_full_group(const CallStep& step, const Stream& stream, const ConsumerGroup& group,
                       std::size_t count) {
+  auto& reply = step.reply;
   const auto pending_fields = [&](Span all, bool with_owner) {
     reply_count(field(reply, "pel-count"), all.size());
     const auto listed = first_n(all, count);
@@ -88,7 +89,7 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream, const ConsumerGr
       if (with_owner) {
         reply.bulk(stream.owner(group, pending));
       }
-      reply.integer(pending.delivered_ms);
+      reply.integer(step.table.clock_offset().to_system_if_set(pending.delivered_ms));
       reply_count(reply, pending.deliveries);
     }
   };
@@ -100,8 +101,9 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream, const ConsumerGr
   for (const auto& consumer : stream.consumers(group)) {
     reply.map(5);
     field(reply, "name").bulk(consumer.name);
-    field(reply, "seen-time").integer(consumer.seen_ms);
-    field(reply, "active-time").integer(consumer.active_ms);
+    field(reply, "seen-time").integer(step.table.clock_offset().to_system_if_set(consumer.seen_ms));
+    field(reply, "active-time")
+        .integer(step.table.clock_offset().to_system_if_set(consumer.active_ms));
     pending_fields(stream.pending(group, consumer), false);
   }
 }
@@ -136,7 +138,7 @@ void reply_full(const CallStep& step, const Stream& stream) {
   reply_entries(field(reply, "entries"), stream, first_n({0, stream.size()}, count));
   field(reply, "groups").array(stream.group_count());
   for (const auto& group : stream.groups()) {
-    reply_full_group(reply, stream, group, count);
+    reply_full_group(step, stream, group, count);
   }
 }
 

@@ -42,7 +42,8 @@ struct StringTtl {
       return fail(ErrorCode::kGeneric, "invalid expire time in '{}' command",
                   cmd::spec_of(step.command).name);
     }
-    return std::optional(WallMs(base + *value * unit));
+    const WallMs named(base + *value * unit);
+    return std::optional(name.ends_with("AT") ? step.table.clock_offset().to_log(named) : named);
   }
 };
 

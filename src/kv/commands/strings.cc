@@ -76,7 +76,7 @@ void put_same(const Spot& spot, ByteView value, const WriteStep& step) {
 
 void set(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step.now, deadline)) {
+  if (!lifetime_of(command, step.now, step.table.clock_offset(), deadline)) {
     return invalid_expire(step, "set");
   }
   const auto spot = step.table.look(step.first);
@@ -245,7 +245,7 @@ void change_deadline(const Command& command, Spot spot, Deadline deadline, const
 
 void expire(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!deadline_of(command, step.now, deadline) || !deadline) {
+  if (!deadline_of(command, step.now, step.table.clock_offset(), deadline) || !deadline) {
     return invalid_expire(step, "expire");
   }
   const auto spot = step.table.look(step.first);
@@ -270,7 +270,7 @@ bool persist(const Command& command, const Spot& spot, const WriteStep& step) {
 
 void get_ex(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step.now, deadline)) {
+  if (!lifetime_of(command, step.now, step.table.clock_offset(), deadline)) {
     return invalid_expire(step, "getex");
   }
   const auto spot = step.table.look(step.first);
@@ -298,7 +298,7 @@ void get_del(const WriteStep& step) {
 // Like SET where the comparison holds: the deadline goes unless it is kept or named.
 void cas(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step.now, deadline)) {
+  if (!lifetime_of(command, step.now, step.table.clock_offset(), deadline)) {
     return invalid_expire(step, "kv.cas");
   }
   const auto spot = step.table.look(step.first);

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/time.h"
+#include "model/clock_offset.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -22,13 +23,16 @@ ScoreOptions zadd_options(const Command& command);
 ScoreOptions geoadd_options(const Command& command);
 
 // Sets `deadline` if the command names one. False if it does not fit into 64 bits.
-inline bool deadline_of(const Command& command, WallMs now, std::optional<WallMs>& deadline) {
+inline bool deadline_of(const Command& command, WallMs now, const ClockOffset& offset,
+                        std::optional<WallMs>& deadline) {
   auto ms = command.number;
   if (command.has(kRelativeTtl)) {
     if (__builtin_add_overflow(now.value(), command.number, &ms)) {
       return false;
     }
-  } else if (!command.has(kAbsoluteTtl)) {
+  } else if (command.has(kAbsoluteTtl)) {
+    ms = offset.to_log(WallMs(ms)).value();
+  } else {
     return true;
   }
   deadline = WallMs(ms);
@@ -36,9 +40,10 @@ inline bool deadline_of(const Command& command, WallMs now, std::optional<WallMs
 }
 
 // The same for commands whose TTL must be positive. That of EXPIRE may be negative.
-inline bool lifetime_of(const Command& command, WallMs now, std::optional<WallMs>& deadline) {
+inline bool lifetime_of(const Command& command, WallMs now, const ClockOffset& offset,
+                        std::optional<WallMs>& deadline) {
   const bool named = command.has(kRelativeTtl) || command.has(kAbsoluteTtl);
-  return (!named || command.number > 0) && deadline_of(command, now, deadline);
+  return (!named || command.number > 0) && deadline_of(command, now, offset, deadline);
 }
 
 }  // namespace kvorum::kv

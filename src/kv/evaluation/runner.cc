@@ -190,6 +190,7 @@ void Runner::run(const Command& command, Bytes& out) {
   } else if (command.op == Op::kFlush) {
     const FeedRestart feed(*table_);
     flushed_ = std::make_shared<Table>(state_.options.chunk_bytes, state_.options.max_value_bytes);
+    flushed_->set_clock_offset(state_.table.clock_offset());
     table_ = flushed_.get();
     feed.start_in(*table_, version_, now_);
     memory_before_ = 0;

@@ -20,11 +20,12 @@ tl::unexpected<Error> malformed_key(ByteView key) {
   return fail(ErrorCode::kCorrupt, "the stored data of key {} is malformed", shown(key));
 }
 
-void put_rdb_record(Bytes& out, ByteView key, Type type, const Elements& value) {
+void put_rdb_record(Bytes& out, ByteView key, Type type, const Elements& value,
+                    ClockOffset offset) {
   const auto& descriptor = descriptor_of(type);
   put_fixed(out, descriptor.rdb_encoding(value));
   rdb::put_string(out, key);
-  descriptor.write_rdb(out, value);
+  descriptor.write_rdb(out, value, offset);
 }
 
 // Moves the cursor.
@@ -85,7 +86,7 @@ void put_stream_omissions(ByteView key, const Stream& stream, Bytes& out) {
 }
 
 Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
-                          std::size_t max_bytes, Bytes& out) {
+                          const ExportLimits& limits, Bytes& out) {
   const Bytes position(cursor.key());
   const Bytes record(row.value);
   const auto key = ByteView(position).substr(kRowKeyHead);
@@ -93,7 +94,7 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
     rdb::put_property(out, Bytes(rdb::kOmittedFeedProperty).append(key));
     return return_to_key(cursor, position);
   }
-  auto chunks = read_chunks(cursor, id, key, max_bytes);
+  auto chunks = read_chunks(cursor, id, key, limits.memory_bytes / 2);
   if (!chunks) {
     return tl::unexpected(chunks.error());
   }
@@ -102,7 +103,8 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
   if (!large) {
     return malformed_key(key);
   }
-  put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large));
+  put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large),
+                 limits.clock_offset);
   if (row.type == Type::kStream) {
     put_stream_omissions(key, Stream(*large), out);
   }
@@ -121,15 +123,15 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
   }
   if (row->deadline) {
     put_fixed(out, rdb::Opcode::kDeadlineMs);
-    put_fixed(out, row->deadline->value());
+    put_fixed(out, limits.clock_offset.to_system(*row->deadline).value());
   }
   if (const auto id = Large::id_of(row->type, row->value)) {
-    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
+    return export_large(cursor, *row, *id, limits, out);
   }
   if (row->type == kPagedString || has_stream_layout(row->type)) {
     return malformed_key(key);
   }
-  put_rdb_record(out, key, row->type, Elements(row->type, row->value));
+  put_rdb_record(out, key, row->type, Elements(row->type, row->value), limits.clock_offset);
   return {};
 }
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "base/error.h"
+#include "model/clock_offset.h"
 #include "store/store.h"
 
 namespace kvorum::kv {
@@ -13,6 +14,7 @@ struct ExportLimits {
   std::size_t piece_bytes = 0;
   // A large collection is converted in memory, which takes twice its size.
   std::size_t memory_bytes = 0;
+  ClockOffset clock_offset = {};  // of the checkpoint
 };
 
 // Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.

@@ -24,7 +24,8 @@
 //                                                cluster version(u32), and format 3 also the
 //                                                digest of the state(u64). Format 4 has the
 //                                                cluster version, whether a digest follows(u8),
-//                                                the digest, and the last version(u64)
+//                                                the digest, the last version(u64) and the clock
+//                                                offset(i64)
 #include <algorithm>
 #include <utility>
 
@@ -114,10 +115,10 @@ void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   auto& s = *state_;
   s.has_stored_digest = with_digest;
   const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
-  auto& checkpoint =
-      s.checkpoint.emplace(s.table, std::exchange(s.dropped, std::nullopt),
-                           Record{s.generation, s.applied, s.term, s.log_time, Bytes(config),
-                                  s.cluster_version, stored_digest, s.versions.timed()});
+  auto& checkpoint = s.checkpoint.emplace(
+      s.table, std::exchange(s.dropped, std::nullopt),
+      Record{s.generation, s.applied, s.term, s.log_time, Bytes(config), s.cluster_version,
+             stored_digest, s.versions.timed(), s.table.clock_offset()});
   const auto put = [&](ByteView key, ByteView value) {
     checkpoint.encoder.piece_for(key.size() + value.size()).put(key, value);
   };
@@ -166,7 +167,7 @@ bool Machine::has_stored_digest() const { return state_->has_stored_digest; }
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  const bool is_timed = record.timed_version != Version();
+  const bool is_timed = record.timed_version != Version() || record.clock_offset.ms != 0;
   const bool versioned = record.cluster_version != 0 || record.digest || is_timed;
   put_fixed(bytes, is_timed        ? kTimedRecordFormat
                    : record.digest ? kDigestRecordFormat
@@ -188,6 +189,7 @@ Bytes Machine::encode(const Record& record) {
   }
   if (is_timed) {
     put_fixed(bytes, record.timed_version.packed);
+    put_fixed(bytes, record.clock_offset.ms);
   }
   return bytes;
 }
@@ -212,6 +214,7 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   }
   if (is_timed) {
     record.timed_version = {reader.fixed<std::uint64_t>()};
+    record.clock_offset = {reader.fixed<std::int64_t>()};
   }
   return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }
@@ -389,6 +392,7 @@ bool Machine::load_record(const Record& record) {
   s.applied = record.applied;
   s.term = record.term;
   s.log_time = record.log_time;
+  s.table.set_clock_offset(record.clock_offset);
   s.versions = VersionCounter(s.partition, record.timed_version);
   s.cluster_version = record.cluster_version;
   s.has_stored_digest = record.digest.has_value();

@@ -24,6 +24,7 @@
 #include "kv/storage/large.h"
 #include "kv/storage/rows.h"
 #include "kv/storage/sketch_counts.h"
+#include "model/clock_offset.h"
 
 namespace kvorum::kv {
 
@@ -177,6 +178,10 @@ class Table {
   MemoryScope*& memory_scope() const { return memory_scope_; }
   MemoryObserver*& memory_observer() const { return memory_observer_; }
 
+  // Deadlines are log times. drop() keeps the offset.
+  ClockOffset clock_offset() const { return clock_offset_; }
+  void set_clock_offset(ClockOffset offset) { clock_offset_ = offset; }
+
   SketchCounts& sketch_counts() const { return sketch_counts_; }
 
   Deletions& deletions() { return deletions_; }
@@ -270,6 +275,7 @@ class Table {
   Deadlines deadlines_;
   ExpiringHashes expiring_hashes_;
   Deletions deletions_;
+  ClockOffset clock_offset_;
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;
   std::size_t lists_ = 0;

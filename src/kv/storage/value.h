@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/time.h"
+#include "model/clock_offset.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -15,6 +16,7 @@ ByteView range_of(ByteView value, const Command& command);
 
 // kTtl and kExpireTime of a row that is there: in whole units, rounded to the nearest as Redis
 // does; -1 without a deadline.
-std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now);
+std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now,
+                     ClockOffset offset);
 
 }  // namespace kvorum::kv

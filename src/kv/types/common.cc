@@ -40,7 +40,7 @@ rdb::Encoding plain_rdb_encoding(const Elements& value) {
   return rdb::plain_encoding(descriptor_of(value.type()).rdb_kind());
 }
 
-void write_rdb_items(Bytes& out, const Elements& value) {
+void write_rdb_items(Bytes& out, const Elements& value, ClockOffset /*offset*/) {
   const auto kind = descriptor_of(value.type()).rdb_kind();
   reserve_rdb_output(out, value);
   rdb::put_length(out, value.size());

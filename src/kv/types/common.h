@@ -20,7 +20,7 @@ bool has_duplicate_names(const Elements& elements);
 
 // The RDB form that is a count and the items, for the type's rdb_kind.
 rdb::Encoding plain_rdb_encoding(const Elements& value);
-void write_rdb_items(Bytes& out, const Elements& value);
+void write_rdb_items(Bytes& out, const Elements& value, ClockOffset offset);
 // Keeps the order of the input.
 std::optional<RestoredValue> read_rdb_items(Type type, const RdbInput& input);
 

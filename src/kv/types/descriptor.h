@@ -62,7 +62,7 @@ struct TypeDescriptor {
   // The encoding that write_rdb() uses.
   rdb::Encoding (&rdb_encoding)(const Elements& value);
   // Appends the value without the byte of its encoding.
-  void (&write_rdb)(Bytes& out, const Elements& value);
+  void (&write_rdb)(Bytes& out, const Elements& value, ClockOffset offset);
   // Empty if the value is malformed, has no elements or has duplicates.
   std::optional<RestoredValue> (&read_rdb)(Table& table, const RdbInput& input);
 };

@@ -34,14 +34,14 @@ rdb::Encoding hash_rdb_encoding(const Elements& fields) {
   return FieldTtls(fields.large()).empty() ? rdb::Encoding::kHash : rdb::Encoding::kHashWithTtls;
 }
 
-void write_rdb_hash(Bytes& out, const Elements& fields) {
+void write_rdb_hash(Bytes& out, const Elements& fields, ClockOffset offset) {
   const FieldTtls ttls(fields.large());
   if (ttls.empty()) {
-    return write_rdb_items(out, fields);
+    return write_rdb_items(out, fields, offset);
   }
   reserve_rdb_output(out, fields);
   const auto earliest = ttls.earliest().value();
-  put_fixed(out, earliest);
+  put_fixed(out, offset.to_system(WallMs(earliest)).value());
   rdb::put_length(out, fields.size());
   for (const auto& field : fields) {
     const auto deadline = ttls.of(field.name);
@@ -55,9 +55,10 @@ std::optional<RestoredValue> read_rdb_hash_with_ttls(Table& table, const RdbInpu
   Packed packed(Type::kHash);
   std::vector<std::int64_t> deadlines;
   const auto append = [&](const rdb::Item& item) {
-    if (item.deadline_ms == 0 || item.deadline_ms > input.now.value()) {
+    const auto ms = table.clock_offset().to_log_if_set(item.deadline_ms);
+    if (item.deadline_ms == 0 || ms > input.now.value()) {
       packed.append(item.name, item.value);
-      work::push_back(deadlines, std::min(item.deadline_ms, kMaxFieldDeadlineMs));
+      work::push_back(deadlines, std::min(ms, kMaxFieldDeadlineMs));
     }
   };
   if (!rdb::read_value(input.value, {}, {.on_item = append}) ||

@@ -28,34 +28,38 @@ rdb::EntryId rdb_id(StreamId id) { return {id.ms, id.seq}; }
 
 // In this version of the format every pending entry has an owner. The consumer with the empty name
 // gets those that XNACK has released; they are still idle enough for anyone to claim.
-void add_released(const Stream& stream, const ConsumerGroup& group, rdb::Group& out) {
+void add_released(const Stream& stream, const ConsumerGroup& group, ClockOffset offset,
+                  rdb::Group& out) {
   const auto released = stream.pending(group, Consumer{{}, PendingEntry::kReleased});
   if (released.size() > 0 && (out.consumers.empty() || !out.consumers.front().name.empty())) {
     out.consumers.insert(out.consumers.begin(), {Bytes(), 0, -1});
   }
   for (auto position = released.first; position < released.end; ++position) {
     const auto pending = stream.pending_at(group, position);
-    work::push_back(out.consumers.front().pending,
-                    {rdb_id(pending.id), pending.delivered_ms, pending.deliveries});
+    work::push_back(
+        out.consumers.front().pending,
+        {rdb_id(pending.id), offset.to_system_if_set(pending.delivered_ms), pending.deliveries});
   }
 }
 
-rdb::Group rdb_group(const Stream& stream, const ConsumerGroup& group) {
+rdb::Group rdb_group(const Stream& stream, const ConsumerGroup& group, ClockOffset offset) {
   rdb::Group out{Bytes(group.name), rdb_id(group.last_delivered), group.entries_read};
   for (const auto& consumer : stream.consumers(group)) {
-    out.consumers.push_back({Bytes(consumer.name), consumer.seen_ms, consumer.active_ms});
+    out.consumers.push_back({Bytes(consumer.name), offset.to_system_if_set(consumer.seen_ms),
+                             offset.to_system_if_set(consumer.active_ms)});
     const auto owned = stream.pending(group, consumer);
     for (auto position = owned.first; position < owned.end; ++position) {
       const auto pending = stream.pending_at(group, position);
-      work::push_back(out.consumers.back().pending,
-                      {rdb_id(pending.id), pending.delivered_ms, pending.deliveries});
+      work::push_back(
+          out.consumers.back().pending,
+          {rdb_id(pending.id), offset.to_system_if_set(pending.delivered_ms), pending.deliveries});
     }
   }
-  add_released(stream, group, out);
+  add_released(stream, group, offset, out);
   return out;
 }
 
-void write_rdb_stream(Bytes& out, const Elements& value) {
+void write_rdb_stream(Bytes& out, const Elements& value, ClockOffset offset) {
   reserve_rdb_output(out, value);
   const Stream stream(*value.large());
   rdb::StreamWriter writer(out, rdb::plain_encoding(rdb::Kind::kStream));
@@ -72,26 +76,28 @@ void write_rdb_stream(Bytes& out, const Elements& value) {
   rdb::StreamState state{rdb_id(header.last_id), rdb_id(header.max_deleted_id),
                          header.entries_added};
   for (const auto& group : stream.groups()) {
-    state.groups.push_back(rdb_group(stream, group));
+    state.groups.push_back(rdb_group(stream, group, offset));
   }
   writer.finish(state);
 }
 
 StreamId from_rdb(rdb::EntryId id) { return {id.ms, id.seq}; }
 
-void add_rdb_group(StreamEditor& stream, const rdb::Group& from, const RdbInput& input) {
+void add_rdb_group(StreamEditor& stream, const rdb::Group& from, const RdbInput& input,
+                   ClockOffset offset) {
   ConsumerGroup group{from.name, 0, from_rdb(from.last_delivered), from.entries_read};
   if (input.estimates_entries_read && input.value.encoding == rdb::Encoding::kStream) {
     group.entries_read = streams::entries_up_to(stream, group.last_delivered);
   }
   stream.save(group);
   for (const auto& owner : from.consumers) {
-    Consumer consumer{owner.name, 0, owner.seen_ms, owner.active_ms};
+    Consumer consumer{owner.name, 0, offset.to_log_if_set(owner.seen_ms),
+                      offset.to_log_if_set(owner.active_ms)};
     stream.save(group, consumer);
     for (const auto& pending : owner.pending) {
       work::charge(work::kKeyChangeNs);
-      stream.put_pending(
-          group, {from_rdb(pending.id), consumer.number, pending.delivered_ms, pending.deliveries});
+      stream.put_pending(group, {from_rdb(pending.id), consumer.number,
+                                 offset.to_log_if_set(pending.delivered_ms), pending.deliveries});
     }
   }
 }
@@ -109,7 +115,7 @@ std::optional<RestoredValue> read_rdb_stream(Table& table, const RdbInput& input
   }
   stream.set_history(from_rdb(state.last_id), from_rdb(state.max_deleted_id), state.entries_added);
   for (const auto& group : state.groups) {
-    add_rdb_group(stream, group, input);
+    add_rdb_group(stream, group, input, table.clock_offset());
   }
   return large;
 }

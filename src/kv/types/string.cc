@@ -96,7 +96,7 @@ void write_rdb_sparse_string(Bytes& out, const SparseString& text) {
   work::in_steps(compressed, [&out](ByteView piece) { out += piece; });
 }
 
-void write_rdb_string(Bytes& out, const Elements& value) {
+void write_rdb_string(Bytes& out, const Elements& value, ClockOffset /*offset*/) {
   if (value.large() == nullptr) {
     return rdb::put_string(out, value.bytes());
   }

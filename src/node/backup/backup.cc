@@ -133,7 +133,7 @@ BackupHeader Backup::header() {
   }
   return {.id = cut_.id(),
           .cluster_version = deps_.cluster.version.current(),
-          .time = deps_.cluster.clock.now().wall,
+          .time = deps_.cluster.clock.system_time(),
           .cluster = deps_.runtime.options().cluster,
           .nodes = static_cast<std::uint32_t>(nodes),
           .max_value_bytes = deps_.runtime.options().kv.max_value_bytes,
@@ -173,7 +173,8 @@ void Backup::read_ordered_as_rdb() {
 void Backup::read(PartitionId id, CapturedPartition& captured) {
   const bool as_rdb = format_ == Format::kRdb;
   if (!captured.source) {
-    const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes};
+    const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes,
+                                  captured.record.clock_offset};
     read_ = {cut_.id(),
              id,
              take_cursor(captured),
@@ -240,8 +241,8 @@ Result<void> Backup::read_leaderless() {
         return Result<void>();
       }
       piece_ = *select;
-      return rdb_.put_keys(page->partition, page->merged.records, deps_.cluster.clock.now().wall,
-                           piece_);
+      return rdb_.put_keys(page->partition, page->merged.records, deps_.cluster.clock.system_time(),
+                           deps_.cluster.clock.offset(), piece_);
     }
     if (page) {
       encoder_.add(BackupRecords{page->partition, page->merged.keys, page->merged.records}, piece_);

@@ -30,19 +30,21 @@ rdb::Kind rdb_kind_of(dynamo::ValueType type) {
   }
 }
 
-void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadline, Bytes& out) {
+void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadline,
+                      ClockOffset offset, Bytes& out) {
   if (deadline) {
     put_fixed(out, rdb::Opcode::kDeadlineMs);
-    put_fixed(out, deadline->value());
+    put_fixed(out, offset.to_system(*deadline).value());
   }
   put_fixed(out, rdb::plain_encoding(kind));
   rdb::put_string(out, key);
 }
 
 // The file has one deadline per key, so a string leaves out the parts that have expired by `now`.
-void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, Bytes& out) {
+void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, ClockOffset offset,
+                 Bytes& out) {
   const auto kind = rdb_kind_of(record.type());
-  put_rdb_key_head(key, kind, record.deadline(), out);
+  put_rdb_key_head(key, kind, record.deadline(), offset, out);
   Bytes storage;
   if (kind == rdb::Kind::kString) {
     rdb::put_string(out, text_of(record.find({}, now).value_or(dynamo::ElementValue()), storage));
@@ -188,10 +190,11 @@ std::optional<Bytes> RdbLayout::partition_header(PartitionId partition) const {
   return out;
 }
 
-Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out,
-                                 bool with_tags) {
+Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs system_time,
+                                 ClockOffset offset, Bytes& out, bool with_tags) {
   const auto* keyspace = keyspace_of(partition);
   CHECK(keyspace != nullptr, "a partition was read that is not exported");
+  const auto now = offset.to_log(system_time);
   dynamo::Row row;
   dynamo::MergeRecord record;
   const auto put_tag = [&](std::uint32_t tag) {
@@ -209,7 +212,7 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
     if (keyspace->conflict != Conflict::kMerge) {
       const auto& newest = newest_sibling(row);
       put_tag(newest.tag);
-      put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, out);
+      put_rdb_key_head(key, rdb::Kind::kString, newest.deadline, offset, out);
       rdb::put_string(out, newest.value);
       if (row.siblings.size() > 1) {
         ++keys_with_siblings_[keyspace->name];
@@ -220,7 +223,7 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
       if (rdb_kind_of(record.type()) == rdb::Kind::kString) {
         put_tag(record.find({}, now).value_or(dynamo::ElementValue()).tag);
       }
-      put_rdb_key(key, record, now, out);
+      put_rdb_key(key, record, now, offset, out);
     }
     return true;
   });

@@ -38,8 +38,8 @@ class RdbLayout {
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
   // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
-  Result<void> put_keys(PartitionId partition, ByteView records, WallMs now, Bytes& out,
-                        bool with_tags = false);
+  Result<void> put_keys(PartitionId partition, ByteView records, WallMs system_time,
+                        ClockOffset offset, Bytes& out, bool with_tags = false);
   // About the siblings that were left out so far.
   std::vector<std::string> warnings() const;
 

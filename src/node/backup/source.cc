@@ -51,7 +51,8 @@ bool BackupSource::start_read(PartitionId id, std::size_t max_bytes, bool as_rdb
     return false;
   }
   const auto bytes = deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, max_bytes);
-  const kv::ExportLimits limits{bytes, deps_.runtime.options().kv.command_memory_bytes};
+  const kv::ExportLimits limits{bytes, deps_.runtime.options().kv.command_memory_bytes,
+                                captured->second.record.clock_offset};
   read_ = {marker_.id,
            id,
            std::move(captured->second.cursor),

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "node/options.h"
@@ -32,7 +33,7 @@ Now ClusterClock::now() const {
   if (time < confirmed_ && confirmed_ - time <= runtime_.options().max_clock_skew_ms) {
     time = confirmed_;
   }
-  return {now.mono, meta_.clock().known() ? time : std::max(time, now.wall)};
+  return {now.mono, meta_.clock().known() ? time : std::max(time, offset().to_log(now.wall))};
 }
 
 void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now) {
@@ -40,10 +41,11 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
                                                 : walls_.age(message.from, message.wall, now);
   const WallMs sent(since_epoch(message.log_time) / 1ms);
   auto reading = sent + age.estimate_ms;
+  const auto guess = offset().to_log(now.wall);
   if (!age.is_measured) {
     // Such an age may really be the lead of this node's wall clock. Nodes that pass the time back
     // and forth after their starts would add that lead again with every message.
-    reading = std::min(reading, std::max(sent, now.wall));
+    reading = std::min(reading, std::max(sent, guess));
   }
   if (age.is_stale) {
     // The age is real after a backlog, and not after a step of the sender's wall clock. The log
@@ -54,7 +56,7 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
       const auto most = std::min(now.mono - runtime_.started(), kMaxFirstAge);
       reading = std::min(reading, sent + most / 1ms);
     }
-    const auto own = clock.known() ? clock.at(now.mono) : now.wall;
+    const auto own = clock.known() ? clock.at(now.mono) : guess;
     reading = std::clamp(own, sent, reading);
     if (reading == own && clock.runs()) {
       return;
@@ -123,13 +125,21 @@ void ClusterClock::on_leader_time(Term term, WallMs log_time) {
   from_leader_at_ = runtime_.now().mono;
 }
 
-std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes, Now now) const {
+std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes,
+                                                  ClockOffset of_partition, Now now) const {
   const auto& clock = meta_.clock();
-  return clock.runs() ? clock.at(now.mono) : walls_.of_most(nodes, now);
+  const auto system =
+      clock.runs() ? offset().to_system(clock.at(now.mono)) : walls_.of_most(nodes, now);
+  return system ? std::optional(of_partition.to_log(*system)) : std::nullopt;
 }
 
 void ClusterClock::check_skew() {
   const auto now = runtime_.now();
+  if (meta_.clock().runs()) {
+    if (const auto last = std::exchange(last_offset_, offset()); last && last->ms > offset().ms) {
+      before_step_ = std::max(before_step_, last->to_system(log_time(now.mono)));
+    }
+  }
   const auto ahead_of = [&](const std::vector<NodeId>& nodes) {
     return now.wall - walls_.of_most(nodes, now).value_or(now.wall);
   };

@@ -1,6 +1,7 @@
 // The time that the nodes agree on, and how far this node's wall clock is from it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -32,7 +33,9 @@ class ClusterClock {
   // The log time of group 0, which leaderless keyspaces use. A node that has met too few others
   // since its start falls back on its own clock.
   Now now() const;
-  // How far that can be from the leader's log time, whatever the wall clocks say. Empty while this
+  ClockOffset offset() const { return meta_.machine().clock_offset(); }
+  WallMs system_time() const { return offset().to_system(now().wall); }  // of the majority
+  // How far now() can be from the leader's log time, whatever the wall clocks say. Empty while this
   // node follows no leader of group 0.
   std::optional<std::int64_t> error_ms() const;
   // How far it can be from any other node's.
@@ -46,11 +49,16 @@ class ClusterClock {
   // For each message from the leader of group 0.
   void on_leader_time(Term term, WallMs log_time);
 
-  // For a partition whose log time no node knows.
-  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, Now now) const;
+  // For a partition whose log time no node knows, and which has that offset.
+  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, ClockOffset of_partition,
+                                      Now now) const;
 
   // Logs when this node's wall clock starts or stops differing from the majority's.
   void check_skew();
+  // How far system_time() is behind its value before a step back, as seen since this node's start.
+  std::int64_t stepped_back_ms() const {
+    return std::max(before_step_ - system_time(), std::int64_t{0});
+  }
   std::int64_t ahead_ms() const { return ahead_ms_; }
   bool is_skewed() const { return skewed_; }
 
@@ -69,6 +77,8 @@ class ClusterClock {
   Instant from_leader_at_;
   dynamo::ReachedTime from_replicas_;
   WallMs confirmed_;
+  std::optional<ClockOffset> last_offset_;  // at the last check_skew()
+  WallMs before_step_;
   std::int64_t error_ms_ = 0;  // as of the last reading that was followed
   std::int64_t ahead_ms_ = 0;
   bool skewed_ = false;

@@ -2,8 +2,9 @@
 //
 // It runs on from the last stamp by the leader's monotonic clock. Followers track it, and a new
 // leader continues it. The voters' wall clocks only steer it: a step of one of them, or of all,
-// moves no deadline, except within a round trip on the followers of group 0 (ClusterClock::follow).
-// Only where nobody is left who knows it does it jump, forward, to what most wall clocks say.
+// moves no deadline (a ClockOffset absorbs it), except within a round trip on the followers of
+// group 0 (ClusterClock::follow). Only where nobody is left who knows it does it jump, forward, to
+// what most wall clocks say.
 #pragma once
 
 #include <optional>

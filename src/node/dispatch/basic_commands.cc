@@ -56,7 +56,7 @@ void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Op
   });
   const auto last_time_us = std::make_shared<std::int64_t>(0);
   handlers.on_reply(Handler::kTime, [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {
-    reply_time(clock.now().wall, *last_time_us, reply);
+    reply_time(clock.system_time(), *last_time_us, reply);
   });
   handlers.on_reply(Handler::kModule, [](Session&, Args args, ReplyWriter& reply) {
     constexpr SubcommandForm kForms[] = {{"LIST", 2, 2}};

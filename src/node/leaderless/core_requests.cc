@@ -31,7 +31,7 @@ void set_counts(const Counts& counts, dynamo::WriteRequest& request) {
 
 // Fills in all but the ticket and the partition.
 void set_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
-                 dynamo::WriteRequest& request) {
+                 ClockOffset offset, dynamo::WriteRequest& request) {
   request.key = key;
   request.value = value;
   request.tag = command.op == Op::kSet ? tag_of(command) : 0;
@@ -42,7 +42,7 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
   if (command.has(kRelativeTtl)) {
     request.ttl_ms = std::min(command.number, kLongestTtlMs);
   } else if (command.has(kAbsoluteTtl)) {
-    request.deadline = WallMs(command.number);
+    request.deadline = offset.to_log(WallMs(command.number));
   }
 }
 
@@ -74,7 +74,8 @@ const dynamo::Result* CoreRequests::write_here(PartitionId partition, const Comm
   if (stopping_ || (!sets && (command.op != Op::kDel || command.args.size() != 1))) {
     return nullptr;
   }
-  set_request(command, command.args[0], sets ? command.args[1] : ByteView(), counts, here_);
+  set_request(command, command.args[0], sets ? command.args[1] : ByteView(), counts, clock_offset_,
+              here_);
   here_.partition = partition;
   here_.seen = seen;
   return core_->write_here(here_, now);
@@ -197,7 +198,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
       set_merge_request(command, key, value, own, one);
       start_merge_write(request, std::move(one), now);
     } else {
-      set_request(command, key, value, own, one);
+      set_request(command, key, value, own, clock_offset_, one);
       start_write(std::move(one), now);
     }
   }

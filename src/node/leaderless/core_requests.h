@@ -15,6 +15,7 @@
 #include "dynamo/core.h"
 #include "dynamo/token.h"
 #include "dynamo/version.h"
+#include "model/clock_offset.h"
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/client_memory.h"
@@ -110,6 +111,7 @@ class CoreRequests {
   // Before the core is replaced.
   void fail_all();
   void refuse_writes() { stopping_ = true; }
+  void set_clock_offset(ClockOffset offset) { clock_offset_ = offset; }
 
  private:
   // Fills in `read_`, but for the ticket, the partition and the command.
@@ -122,6 +124,7 @@ class CoreRequests {
 
   const std::unique_ptr<dynamo::Core>& core_;
   Slots<Progress> requests_;
+  ClockOffset clock_offset_;
   // Tickets of further keys are above all requests' numbers, which are the tickets of first ones.
   static constexpr std::uint64_t kPart = std::uint64_t{1} << 63;
   struct Part {

@@ -95,6 +95,11 @@ class Leaderless final : public MemoryUser {
   bool has_continued_counters() const { return record_.in_order && core_->last_written(); }
   const dynamo::Core& core() const { return *core_; }
   CoreRequests& requests() { return requests_; }
+  // That of group 0, for absolute times in commands.
+  void set_clock_offset(ClockOffset offset) {
+    requests_.set_clock_offset(offset);
+    interpreter_.set_clock_offset(offset);
+  }
 
   void peer(NodeId node, bool up, Incarnation replica, Now now) {
     handshakes_ += up ? 1 : 0;

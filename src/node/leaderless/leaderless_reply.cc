@@ -27,7 +27,8 @@ void reply_value(const dynamo::Row* row, WallMs now, ReplyWriter& reply) {
   }
 }
 
-void reply_row(const Command& command, const dynamo::Row* row, WallMs now, ReplyWriter& reply) {
+void reply_row(const Command& command, const dynamo::Row* row, WallMs now, ClockOffset offset,
+               ReplyWriter& reply) {
   if (command.op == Op::kGet) {
     return reply_value(row, now, reply);
   }
@@ -42,7 +43,8 @@ void reply_row(const Command& command, const dynamo::Row* row, WallMs now, Reply
       return reply.status(newest == nullptr ? "none" : "string");
     case Op::kTtl:
     case Op::kExpireTime:
-      return reply.integer(newest == nullptr ? -2 : kv::time_of(newest->deadline, command, now));
+      return reply.integer(newest == nullptr ? -2
+                                             : kv::time_of(newest->deadline, command, now, offset));
     default:
       CHECK(false, "op {} reads no single row", static_cast<int>(command.op));
   }
@@ -182,7 +184,8 @@ std::optional<Error> failure_of(const Command& command, std::span<const dynamo::
   return Error{unknown || done > 0 ? ErrorCode::kUnknown : failed->code, std::move(text)};
 }
 
-void reply_rows(const Command& command, std::span<const ReadRow> rows, ReplyWriter& reply) {
+void reply_rows(const Command& command, std::span<const ReadRow> rows, ClockOffset offset,
+                ReplyWriter& reply) {
   if (command.op == Op::kMGet) {
     reply.array(rows.size());
     for (const auto& [row, time] : rows) {
@@ -195,7 +198,7 @@ void reply_rows(const Command& command, std::span<const ReadRow> rows, ReplyWrit
       return read.row != nullptr && !live_siblings(*read.row, read.time).empty();
     }));
   }
-  reply_row(command, rows.front().row, rows.front().time, reply);
+  reply_row(command, rows.front().row, rows.front().time, offset, reply);
 }
 
 void reply_written(const Command& command, std::span<const dynamo::Result> results,

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "dynamo/core.h"
+#include "model/clock_offset.h"
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "model/reply.h"
@@ -25,7 +26,8 @@ struct ReadRow {
 
 // A read's answer. `rows`: one per key of the command, in order. Where siblings stand beside one
 // another, GET and MGET give an array of them; what tells of one value tells of the newest.
-void reply_rows(const Command& command, std::span<const ReadRow> rows, ReplyWriter& reply);
+void reply_rows(const Command& command, std::span<const ReadRow> rows, ClockOffset offset,
+                ReplyWriter& reply);
 // A write's.
 void reply_written(const Command& command, std::span<const dynamo::Result> results,
                    ReplyWriter& reply);

@@ -100,6 +100,7 @@ kv::Table& MergeInterpreter::load(const Call& call) {
   }
   auto& table = view_of(record);
   table.refresh(record);
+  table.table().set_clock_offset(clock_offset());
   return table.table();
 }
 

@@ -40,9 +40,13 @@ class MergeInterpreter final : public dynamo::Interpreter {
   Result<void> run(const Command& command, const Call& call, dynamo::Edit& edit, Bytes& reply);
   const kv::Options& options() const { return options_; }
   // For TIME in a script, in microseconds. No two calls return the same.
-  std::int64_t next_script_time(WallMs now) { return scripts_.next_moment(now); }
+  std::int64_t next_script_time(WallMs now) {
+    return scripts_.next_moment(clock_offset().to_system(now));
+  }
+  void set_clock_offset(ClockOffset offset) { scratch_.table().set_clock_offset(offset); }
 
  private:
+  ClockOffset clock_offset() { return scratch_.table().clock_offset(); }
   // Decodes into `command_`, and returns the script sources behind it.
   std::optional<ByteView> decode_command(const Call& call);
   // Of `command_`. kNone: it is not for this interpreter.

@@ -63,9 +63,10 @@ void put_string(ByteView value, std::optional<WallMs> deadline, bool keeps_ttl,
   }
 }
 
-Result<void> set_string(const Command& command, const MergeCall& call, dynamo::Edit& edit) {
+Result<void> set_string(const Command& command, const MergeCall& call, ClockOffset offset,
+                        dynamo::Edit& edit) {
   std::optional<WallMs> deadline;
-  if (!kv::lifetime_of(command, call.now, deadline)) {
+  if (!kv::lifetime_of(command, call.now, offset, deadline)) {
     return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
   }
   put_string(command.args[1], deadline, command.has(kKeepTtl), call, edit);
@@ -166,7 +167,7 @@ Result<void> MergeInterpreter::write_command(cmd::Merge action, const Call& call
   }
   Result<void> done;
   if (action == cmd::Merge::kSet) {
-    done = set_string(command_, call, edit);
+    done = set_string(command_, call, clock_offset(), edit);
     recorder.status("OK");
   } else {
     done = derive(action, call, edit, reply);

@@ -288,7 +288,8 @@ void LeaderlessOperation::reply(Session& session) {
       session.leaderless.context = dynamo::context_of_read(
           *rows.front().row, returns_whole_values(command.op) && bytes <= limit, rows.front().time);
     }
-    bytes > limit ? reply.error(kv::over_memory_limit(limit)) : reply_rows(command, rows, reply);
+    bytes > limit ? reply.error(kv::over_memory_limit(limit))
+                  : reply_rows(command, rows, deps_.clock.offset(), reply);
     if (auto* const lookups = deps_.runtime.options().kv.lookups) {
       for (const auto& [row, time] : rows) {
         lookups->count(look(*row, time).count > 0);
@@ -359,7 +360,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
     reply.array(2);
   }
   const ReadRow read{row, now};
-  reply_rows(command, {&read, 1}, reply);
+  reply_rows(command, {&read, 1}, deps_.clock.offset(), reply);
   auto& receipt = session.receipt;
   receipt = this->receipt();
   receipt.leaderless = true;

@@ -43,7 +43,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       poll_(deps.runtime.timers(), on_timer()),
       pause_(deps.runtime.timers(), on_timer()),
       state_{id},
-      group_(id, deps.runtime, deps.membership, deps.clock),
+      group_(state_, deps.runtime, deps.membership, deps.clock),
       proposer_(deps.runtime, deps.version, group_, deps.memory.work(), on_timer()),
       read_index_(deps.runtime, ReadIndex::Confirmation::kMajority, on_timer()),
       lease_index_(deps.runtime, ReadIndex::Confirmation::kLeaseOrMajority, on_timer()),
@@ -223,7 +223,7 @@ bool Partition::needs_slice() const {
 void Partition::drain(Output& out, store::Batch& batch, Now now) {
   woken_ = false;
   resumes_ = worker_.is_busy();  // what waits for this task runs in the next iteration
-  group_.advance_clock(now);
+  group_.advance_clock(now, deps_.version.allows(kClockOffsetsSince));
   const auto done_before = proposer_.outbox().done();
   if (worker_.is_busy() && !evaluator_.is_evaluating()) {
     state_.machine->set_listener(events_.listener());
@@ -394,6 +394,9 @@ void Partition::propose(Output& out, Now now) {
   if (deps_.disk.queue().is_at_limit() && !KVORUM_MUTANT(kUnlimitedProposals)) {
     proposer_.wait_for_disk();
   }
+  if (!evaluator_.is_evaluating()) {
+    group_.propose_offset(now);
+  }
   proposer_.drain(evaluator_, out, now);
   evaluator_.drain(integrity_.quarantined(), out, now);
   if (!evaluator_.has_queue() && !is_locked()) {
@@ -521,6 +524,9 @@ void Partition::apply() {
       if (machine().has_kept_script() && raft().role() == raft::Role::kLeader) {
         // Other databases use this script too. The round announces the commit before a heartbeat.
         read_index_.request(ConnId(), at);
+      }
+      if (ClockOffset::of(entry)) {
+        checkpointer_.require();  // a restart estimates log time before it has replayed the log
       }
       if (state_.machine->take_digest_mismatch()) {
         integrity_.on_effects_differ(entry.index);

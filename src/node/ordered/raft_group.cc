@@ -39,15 +39,44 @@ Now RaftGroup::log_now(Now now) {
     return now;
   }
   if (!clock_.runs()) {
-    clock_.jump(cluster_clock_.estimate_time(core_->config().voters, now), now.mono);
+    // A new partition begins at the log time of group 0, so its versions follow all earlier ones.
+    const auto& machine = *state_.machine;
+    const auto offset = machine.applied() ? machine.clock_offset() : cluster_clock_.offset();
+    clock_.jump(cluster_clock_.estimate_time(core_->config().voters, offset, now), now.mono);
   }
   return {now.mono, clock_.at(now.mono)};
 }
 
-void RaftGroup::advance_clock(Now now) {
+void RaftGroup::advance_clock(Now now, bool logs_offsets) {
   clock_.reach(core_->last_stamp(), now.mono);
-  if (core_->role() == raft::Role::kLeader) {
-    clock_.steer(cluster_clock_.walls().of_most(core_->config().voters, now), now.mono);
+  if (core_->role() != raft::Role::kLeader) {
+    keeper_ = {};
+    offset_index_ = Index();
+    return;
+  }
+  auto target = cluster_clock_.walls().of_most(core_->config().voters, now);
+  const auto offset = state_.machine->clock_offset();
+  if (!target) {
+    keeper_ = {};
+  } else if (logs_offsets && !KVORUM_MUTANT(kNoClockOffset) && !KVORUM_MUTANT(kSteerAtOnce)) {
+    const auto log_time = clock_.at(now.mono);
+    if (keeper_.agrees(offset.to_system(log_time), *target)) {
+      target = offset.to_log(*target);
+    } else {
+      keeper_.on_difference({now.mono, log_time, *target, now.wall, cluster_clock_.system_time()});
+      target.reset();
+    }
+  } else {
+    target = offset.to_log(*target);
+  }
+  clock_.steer(target, now.mono);
+}
+
+void RaftGroup::propose_offset(Now now) {
+  if (const auto& offset = keeper_.wanted();
+      offset && state_.machine->applied() >= offset_index_ &&
+      core_->propose(EntryType::kEmpty, share(offset->encode()), NodeId(), log_now(now))) {
+    offset_index_ = core_->last_index();
   }
 }
 

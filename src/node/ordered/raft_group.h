@@ -9,7 +9,9 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/membership.h"
+#include "node/ordered/applied_state.h"
 #include "node/ordered/catch_up.h"
+#include "node/ordered/clock_keeper.h"
 #include "node/output.h"
 #include "node/runtime.h"
 #include "raft/message.h"
@@ -19,9 +21,13 @@ namespace kvorum::node {
 
 class RaftGroup {
  public:
-  RaftGroup(PartitionId id, Runtime& runtime, const Membership& membership,
+  RaftGroup(const AppliedState& state, Runtime& runtime, const Membership& membership,
             ClusterClock& cluster_clock)
-      : id_(id), runtime_(runtime), membership_(membership), cluster_clock_(cluster_clock) {}
+      : id_(state.id),
+        state_(state),
+        runtime_(runtime),
+        membership_(membership),
+        cluster_clock_(cluster_clock) {}
   // `load_chunk` is raft::Options::load_chunk.
   void open(raft::Restored restored, std::function<bool(const raft::SnapshotWrite&)> load_chunk,
             Now now);
@@ -31,7 +37,10 @@ class RaftGroup {
   const LogClock& clock() const { return clock_; }
   // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
   Now log_now(Now now);
-  void advance_clock(Now now);
+  // `logs_offsets`: whether the cluster version allows propose_offset().
+  void advance_clock(Now now, bool logs_offsets);
+  // Logs a new ClockOffset if the system clocks have stepped.
+  void propose_offset(Now now);
   // The latest that the leader's log clock can read now. A follower's copy lags behind it.
   WallMs latest_time(Instant now) const;
   // The longest round trip to a voter, without load.
@@ -56,11 +65,14 @@ class RaftGroup {
 
  private:
   PartitionId id_;
+  const AppliedState& state_;
   Runtime& runtime_;
   const Membership& membership_;
   ClusterClock& cluster_clock_;
   std::unique_ptr<raft::Raft> core_;
   LogClock clock_;
+  ClockKeeper keeper_;  // of the current leadership
+  Index offset_index_;  // of the last offset that it has proposed
   std::uint64_t elections_ = 0;
   Term led_term_;  // the last term with a known leader
   Term heard_term_;

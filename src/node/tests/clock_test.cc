@@ -100,10 +100,51 @@ TEST(Clocks, ALoneNodesClockSteersAndDoesNotLead) {
   TestCluster cluster(1);
   cluster.wait_leader();
   ASSERT_EQ(cluster.ask(1, "SET k v EX 300"), "OK");
-  cluster.node(1).clock_ms = 10 * kMinutes;
+  cluster.node(1).clock_ms = 900;
   cluster.run_for(10s);
   EXPECT_THAT(number(cluster.ask(1, "PTTL k")),
-              testing::AllOf(testing::Gt(289'000), testing::Lt(290'000)));
+              testing::AllOf(testing::Gt(289'000), testing::Lt(289'700)));
+}
+
+// The seconds of the reply to TIME, or the milliseconds of a stream ID.
+std::int64_t first_number(const std::string& reply) {
+  return number(reply.substr(std::min(reply.find_first_of("0123456789"), reply.size())));
+}
+
+auto near(std::int64_t value, std::int64_t slack) {
+  return testing::AllOf(testing::Ge(value - slack), testing::Le(value + slack));
+}
+
+TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
+  for (const std::int64_t step : {10 * kMinutes, -10 * kMinutes}) {
+    TestCluster cluster(3);
+    const auto at = cluster.wait_leader();
+    ASSERT_EQ(cluster.ask(at, "SET relative v EX 300"), "OK");
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.node(id).clock_ms = step;
+    }
+    cluster.run_for(5s);
+    EXPECT_THAT(number(cluster.ask(at, "PTTL relative")), near(295'000, 300));
+    EXPECT_EQ(cluster.ask(at, "KV.STATUS").find("stepped back") != std::string::npos, step < 0);
+    ASSERT_EQ(cluster.ask(at, "KV.KEYSPACE CREATE later ordered"), "OK");
+    ASSERT_EQ(cluster.ask(at, "KV.KEYSPACE CREATE merged leaderless conflict=merge"), "OK");
+    const auto wall = [&] { return cluster.now(cluster.node(at)).wall.value(); };
+    for (const auto* const keyspace : {"later", "main", "fast", "merged"}) {
+      TestClient client(cluster, at, keyspace);
+      const auto deadline = std::to_string(wall() + kMinutes);
+      ASSERT_EQ(client.ask("SET k v PXAT " + deadline), "OK") << keyspace;
+      EXPECT_THAT(number(client.ask("PTTL k")), near(kMinutes, 1000)) << keyspace;
+      EXPECT_EQ(client.ask("PEXPIRETIME k"), deadline) << keyspace;
+    }
+    const auto deadline = std::to_string(wall() + kMinutes);
+    ASSERT_EQ(cluster.ask(at, "HSETEX h PXAT " + deadline + " FIELDS 1 f v"), "1");
+    EXPECT_THAT(first_number(cluster.ask(at, "HPTTL h FIELDS 1 f")), near(kMinutes, 1000));
+    EXPECT_EQ(cluster.ask(at, "HPEXPIRETIME h FIELDS 1 f"), "[" + deadline + "]");
+    EXPECT_THAT(first_number(cluster.ask(at, "TIME")), near(wall() / 1000, 2));
+    EXPECT_THAT(first_number(cluster.ask(at, "EVAL return(redis.call('TIME')) 0")),
+                near(wall() / 1000, 2));
+    EXPECT_THAT(first_number(cluster.ask(at, "XADD s * f v")), near(wall(), 1000));
+  }
 }
 
 TEST(Clocks, ALeaderlessReplicaThatIsAheadDropsNothingThatLives) {

@@ -79,8 +79,13 @@ void ExpiryLoad::write_key() {
   key_.lowest_offset_ms = lowest->second;
   key_.highest_offset_ms = highest->second;
   const Target target{caller_.any_node(random_), kExpiringKeyspace};
-  const auto on_deadline = [this](const wire::Reply& reply) {
-    reply.is_error() || reply.integer <= 0 ? pause() : start_clients(reply.integer);
+  const auto on_deadline = [this, target](const wire::Reply& reply) {
+    const auto& server = *cluster_.servers().at(target.node);
+    if (reply.is_error() || reply.integer <= 0 || !server.running()) {
+      return pause();
+    }
+    const auto offset = server.node().machine(kMetaPartition)->clock_offset();
+    start_clients(offset.to_log(WallMs(reply.integer)).value());
   };
   const auto on_written = [=, this](const wire::Reply& reply) {
     if (!reply.is_error()) {
