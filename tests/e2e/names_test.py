@@ -97,11 +97,11 @@ class Names(SystemFiles):
         name = socket.gethostname()
         self.replace("hosts", f"127.0.1.1 {name}\n")
         self.configure(["10.0.0.2"])
-        self.start(1, "--bind", "10.0.0.2")
+        self.start(1, "--bind", "10.0.0.2", KVORUM_PROTECTED_MODE="false")
         wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(1), "SET", "k", "v",
                              check=False).stdout == "OK\n", "writes")
         self.launch(2, "--data", self.path("node2"), "--join", f"10.0.0.2:{self.port(1)}",
-                    "--host", name, "--port", str(self.port(2)))
+                    "--host", name, "--port", str(self.port(2)), KVORUM_PROTECTED_MODE="false")
         wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(2), "PING",
                              check=False).stdout == "PONG\n", "the node on the network")
 
@@ -112,7 +112,8 @@ class Names(SystemFiles):
         name = socket.gethostname()
         self.replace("hosts", f"127.0.1.1 {name}\n")
         self.configure(["10.0.0.2"])
-        self.start(1, "--bind", name, "--bind-peers", name, "--bind-http", name)
+        self.start(1, "--bind", name, "--bind-peers", name, "--bind-http", name,
+                   KVORUM_PROTECTED_MODE="false")
         wait_for(lambda: run("cli", "-h", "10.0.0.2", "-p", self.port(1), "PING",
                              check=False).stdout == "PONG\n", "the node on the network")
         for offset in (1000, 2000):
