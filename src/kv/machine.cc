@@ -54,6 +54,9 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
   if (const auto offset = ClockOffset::of(entry)) {
+    if (offset->ms < table.clock_offset().ms) {  // a script's TIME must not fall
+      state_->scripts.next_moment(table.clock_offset().to_system(state_->log_time));
+    }
     table.set_clock_offset(*offset);
   }
   state_->versions.begin_entry(entry.index, state_->log_time);

@@ -128,8 +128,10 @@ void ClusterClock::on_leader_time(Term term, WallMs log_time) {
 std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes,
                                                   ClockOffset of_partition, Now now) const {
   const auto& clock = meta_.clock();
-  const auto system =
-      clock.runs() ? offset().to_system(clock.at(now.mono)) : walls_.of_most(nodes, now);
+  if (clock.runs()) {
+    return clock.at(now.mono);  // the partition's offset may be from before a step of the clocks
+  }
+  const auto system = walls_.of_most(nodes, now);
   return system ? std::optional(of_partition.to_log(*system)) : std::nullopt;
 }
 

@@ -124,9 +124,9 @@ void Coordinator::conflicts(const Session& session, Args args, ReplyWriter& repl
     reply.bulk("winner");
     reply.bulk(kvorum::to_string(loss.winner));
     reply.bulk("written-ms");
-    reply.integer(loss.lost.stamp.wall().value());
+    reply.integer(deps_.clock.offset().to_system(loss.lost.stamp.wall()).value());
     reply.bulk("noted-ms");
-    reply.integer(loss.at.value());
+    reply.integer(deps_.clock.offset().to_system(loss.at).value());
     if (merges) {
       reply.bulk("element");
       loss.element ? reply.bulk(*loss.element) : reply.nil();
