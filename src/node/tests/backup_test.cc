@@ -103,12 +103,15 @@ void restore_node(TestCluster& cluster, std::uint32_t node, std::uint32_t nodes,
   EXPECT_TRUE(!finishes || restorer.finish());
 }
 
-std::unique_ptr<TestCluster> restored(ByteView file, std::uint32_t nodes) {
+// With `wall`, its clocks continue there.
+std::unique_ptr<TestCluster> restored(ByteView file, std::uint32_t nodes,
+                                      std::optional<WallMs> wall = {}) {
   auto cluster = std::make_unique<TestCluster>(nodes, 99, tune);
   for (std::uint32_t id = 1; id <= nodes; ++id) {
     restore_node(*cluster, id, nodes, file);
   }
   for (std::uint32_t id = 1; id <= nodes; ++id) {
+    cluster->node(id).clock_ms = wall ? *wall - cluster->now().wall : 0;
     cluster->start(id);
   }
   settle(*cluster);
@@ -163,7 +166,7 @@ TEST_F(Backups, RestoreEverythingToAClusterOfAnySize) {
   const auto file = download(cluster_, 2);
   EXPECT_THAT(warnings_of(file), IsEmpty());
   for (const std::uint32_t nodes : {1, 3, 7}) {
-    const auto copy = restored(file, nodes);
+    const auto copy = restored(file, nodes, cluster_.now().wall);
     for (const auto* line : {"KV.DIGEST", "PEXPIRETIME k", "XPENDING s g", "ZCARD z", "FCALL f 0",
                              "ACL GETUSER alice", "CONFIG GET notify-keyspace-events"}) {
       EXPECT_EQ(copy->ask(nodes, line), cluster_.ask(1, line)) << line;
