@@ -211,8 +211,8 @@ inline constexpr Corner kCommonCorners[] = {
      "clog_ms=1000 fault_for_ms=300 faults_end_ms=20000"},
     // Removals are cancelled and repeated while their replicas are being copied.
     {"repeated-moves",
-     "placed=2 nodes=6 member_ms=50 partitions=3 clients=1 operations=50 think_us=100000 "
-     "request_timeout_ms=500 delay_mean_us=5000 disk_mean_us=20000 faults_end_ms=12000"},
+     "placed=2 nodes=8 member_ms=50 partitions=3 clients=1 operations=50 think_us=100000 "
+     "request_timeout_ms=2000 delay_mean_us=5000 disk_mean_us=100000 faults_end_ms=20000"},
     // Replicas move back and forth while some nodes go by an old keyspace table.
     {"late-tables",
      "placed=1 nodes=7 member_ms=50 partitions=6 cluster_clients=1 request_timeout_ms=500 "
