@@ -120,6 +120,7 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
     TestCluster cluster(3);
     const auto at = cluster.wait_leader();
     ASSERT_EQ(cluster.ask(at, "SET relative v EX 300"), "OK");
+    const auto before_step = cluster.now().wall.value();
     for (std::uint32_t id = 1; id <= 3; ++id) {
       cluster.node(id).clock_ms = step;
     }
@@ -142,7 +143,7 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
     EXPECT_EQ(cluster.ask(at, "HPEXPIRETIME h FIELDS 1 f"), "[" + deadline + "]");
     EXPECT_THAT(first_number(cluster.ask(at, "TIME")), near(wall() / 1000, 2));
     EXPECT_THAT(first_number(cluster.ask(at, "EVAL return(redis.call('TIME')) 0")),
-                near(wall() / 1000, 2));
+                near(std::max(wall(), before_step + 2'000) / 1000, 2));  // it never falls
     EXPECT_THAT(first_number(cluster.ask(at, "XADD s * f v")), near(wall(), 1000));
   }
 }
