@@ -14,6 +14,7 @@
 #include "kv/feed.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
+#include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
@@ -540,6 +541,24 @@ bool Machine::free_some() {
     garbage.pop_back();
   }
   return state_->table.free_some(state_->options.free_slice) || !garbage.empty();
+}
+
+void Machine::set_memory_limits(const Options& options) {
+  state_->options.command_memory_bytes = options.command_memory_bytes;
+  state_->options.script_memory_bytes = options.script_memory_bytes;
+  state_->options.trim_batch_entries = options.trim_batch_entries;
+  state_->scripts.command_memory_bytes = options.command_memory_bytes;
+}
+
+bool Machine::exceeds(const Command& command, std::size_t bytes) const {
+  if (command.op == Op::kDump) {
+    std::size_t total = 0;
+    for (const auto* row : dumped_rows(command, state_->table)) {
+      total += state_->table.value_bytes(*row);
+    }
+    return total > bytes;
+  }
+  return estimate_memory(command, state_->table, bytes).output > bytes;
 }
 
 }  // namespace kvorum::kv

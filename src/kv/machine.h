@@ -19,6 +19,8 @@
 #include "kv/key_listener.h"
 #include "kv/lookups.h"
 #include "kv/options.h"
+#include "kv/storage/cold_row.h"
+#include "kv/commands/row_read.h"
 #include "kv/subscribers.h"
 #include "model/clock_offset.h"
 #include "model/command.h"
@@ -33,9 +35,6 @@ class Scripts;
 class Table;
 struct Feed;
 struct KeyRef;
-
-// Rows that one kScan or kDump looks at, however many it is asked for, so that no read takes long.
-inline constexpr std::int64_t kScanRows = 4096;
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.
 class Observer {
@@ -56,21 +55,6 @@ class Observer {
 struct ReadContext {
   WallMs now;  // log time as it runs on: only to make TTL answers count down between entries
   Lookups* lookups = nullptr;  // where Machine::read() counts its keys
-};
-
-// Of a row that was read; version 0: there was none.
-struct RowRead {
-  Version version;
-  std::uint32_t tag = 0;  // model/command.h
-};
-
-// A row whose value is on the disk alone: its key as the store has it, and its version. Of a chunk
-// of a collection its digest stands for that, and `place` tells where it was.
-struct ColdRow {
-  Bytes key;
-  Version version;
-  std::uint64_t place = 0;
-  std::uint64_t bytes = 0;  // of the value
 };
 
 struct ScrubStep {

@@ -6,7 +6,6 @@
 #include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/legacy/rules.h"
-#include "kv/state.h"
 #include "model/limit_advice.h"
 #include "model/transaction.h"
 
@@ -44,24 +43,6 @@ std::size_t script_memory_limit(const Options& options) {
 ByteView script_memory_setting(const Options& options) {
   return script_memory_limit(options) < options.command_memory_bytes ? "script_memory_bytes"
                                                                      : "command_memory_bytes";
-}
-
-void Machine::set_memory_limits(const Options& options) {
-  state_->options.command_memory_bytes = options.command_memory_bytes;
-  state_->options.script_memory_bytes = options.script_memory_bytes;
-  state_->options.trim_batch_entries = options.trim_batch_entries;
-  state_->scripts.command_memory_bytes = options.command_memory_bytes;
-}
-
-bool Machine::exceeds(const Command& command, std::size_t bytes) const {
-  if (command.op == Op::kDump) {
-    std::size_t total = 0;
-    for (const auto* row : dumped_rows(command, state_->table)) {
-      total += state_->table.value_bytes(*row);
-    }
-    return total > bytes;
-  }
-  return estimate_memory(command, state_->table, bytes).output > bytes;
 }
 
 bool is_oversized(const Command& command, const Table& table) {

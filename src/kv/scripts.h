@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "kv/machine.h"
+#include "kv/options.h"
+#include "kv/storage/cold_row.h"
+#include "kv/subscribers.h"
 #include "kv/script_catalog.h"
 #include "model/commands/table.h"
 #include "model/entry.h"

@@ -164,21 +164,6 @@ Span span_of(std::int64_t start, std::int64_t stop, std::size_t size) {
   return {static_cast<std::size_t>(start), static_cast<std::size_t>(stop) + 1};
 }
 
-void sort_scored(std::vector<Scored>& members) {
-  if (!std::is_sorted(members.begin(), members.end(), work::charging(std::less<>()))) {
-    work::sort(members);
-  }
-}
-
-Packed sorted(const Elements& like, std::vector<Scored> members) {
-  sort_scored(members);
-  auto set = Packed::emptied(like);
-  for (const auto& [score, member] : members) {
-    set.append(Element{member, {}, score});
-  }
-  return set;
-}
-
 void draw_elements(const CallStep& step, Type type, ByteView word) {
   constexpr auto kMost = std::numeric_limits<std::int64_t>::max();
   std::int64_t count = 1;

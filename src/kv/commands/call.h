@@ -177,11 +177,6 @@ void draw_elements(const CallStep& step, Type type, ByteView word);
 // HSCAN, SSCAN, ZSCAN: all at once if they lie in one buffer.
 void scan_elements(const CallStep& step, Type type);
 
-using Scored = std::pair<double, ByteView>;
-void sort_scored(std::vector<Scored>& members);
-// A sorted set of these members, in any order, with the marks of another one.
-Packed sorted(const Elements& like, std::vector<Scored> members);
-
 namespace calls {
 #define KVORUM_CALL(name, ...) void name(const CallStep& step);
 #include "model/commands/all.def"

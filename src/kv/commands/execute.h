@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "kv/commands/row_read.h"
 #include "kv/lookups.h"
 #include "kv/number.h"
 #include "kv/scripts.h"

@@ -6,7 +6,6 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
-#include "kv/machine.h"
 #include "kv/memory_limit.h"
 #include "kv/storage/packed.h"
 #include "model/partitions.h"

@@ -13,6 +13,7 @@
 #include "kv/memory_limit.h"
 #include "kv/reply_meter.h"
 #include "kv/storage/stream.h"
+#include "kv/types/stream_view.h"
 
 namespace kvorum::kv::streams {
 
@@ -80,8 +81,6 @@ Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGrou
 bool is_at_group_limit(const CallStep& step, ByteView key);
 Error group_limit_error();
 
-// How many entries were ever added up to `id`. That is known only at the ends of the stream.
-std::uint64_t entries_up_to(const Stream& stream, StreamId id);
 // Moves the group to `id`, the next entry of the stream.
 void advance(const Stream& stream, ConsumerGroup& group, StreamId id);
 // How many entries the group has yet to read, if that is known.
@@ -129,11 +128,5 @@ class ReplySize {
 inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
   reply.integer(static_cast<std::int64_t>(count));
 }
-void reply_id(ReplyWriter& reply, StreamId id);
-// The caller adds `extra` more elements. Empty `fields` stand for a deleted entry.
-void reply_entry(ReplyWriter& reply, const StreamEntry& entry, std::size_t extra = 0);
-void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions);
-// A deleted entry has nil in place of its fields.
-void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids);
 
 }  // namespace kvorum::kv::streams

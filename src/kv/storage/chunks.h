@@ -21,7 +21,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "base/work_containers.h"
-#include "kv/machine.h"
+#include "kv/storage/cold_row.h"
 #include "kv/storage/chunk_index.h"
 #include "kv/storage/fork_index.h"
 #include "kv/storage/packed.h"

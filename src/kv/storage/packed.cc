@@ -250,4 +250,19 @@ void Packed::erase(std::size_t begin, std::size_t end, std::size_t count) {
   set_size(left);
 }
 
+void sort_scored(std::vector<Scored>& members) {
+  if (!std::is_sorted(members.begin(), members.end(), work::charging(std::less<>()))) {
+    work::sort(members);
+  }
+}
+
+Packed sorted(const Elements& like, std::vector<Scored> members) {
+  sort_scored(members);
+  auto set = Packed::emptied(like);
+  for (const auto& [score, member] : members) {
+    set.append(Element{member, {}, score});
+  }
+  return set;
+}
+
 }  // namespace kvorum::kv

@@ -221,4 +221,9 @@ class Packed {
   Bytes bytes_;
 };
 
+using Scored = std::pair<double, ByteView>;
+void sort_scored(std::vector<Scored>& members);
+// A sorted set of these members, in any order, with the marks of another one.
+Packed sorted(const Elements& like, std::vector<Scored> members);
+
 }  // namespace kvorum::kv

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/work_containers.h"
-#include "kv/commands/stream_call.h"
+#include "kv/types/stream_view.h"
 #include "kv/types/common.h"
 #include "rdb/stream_writer.h"
 #include "rdb/writer.h"

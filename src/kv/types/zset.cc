@@ -2,7 +2,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/commands/call.h"
+#include "kv/storage/packed.h"
 #include "kv/types/common.h"
 
 namespace kvorum::kv {
