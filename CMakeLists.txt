@@ -13,10 +13,11 @@ include(cmake/kvorum.cmake)
 enable_testing()
 
 # One folder, one target; the order is the order of the floors (docs/internals/architecture.md).
-foreach(folder base model text quorum raft dynamo wire front store script rdb kv access node net
-        client trace sim twin check lab load app)
+foreach(folder base model text health quorum raft dynamo wire front store script rdb kv access
+        commands node net client trace sim check lab load_generator psync importer app)
   add_subdirectory(src/${folder})
 endforeach()
+add_subdirectory(tests/twin)  # the sanitizers and the fuzzers run it too
 if(GTest_FOUND AND NOT KVORUM_UNIT_ONLY)
   add_subdirectory(tools)
   add_subdirectory(tests)

@@ -23,7 +23,7 @@
 
 #include "base/check.h"
 #include "front/resp_front.h"
-#include "node/resources/memory_plan.h"
+#include "node/base/resources/memory_plan.h"
 #include "node/tests/test_cluster.h"
 #include "raft/raft.h"
 #include "wire/peer.h"

@@ -11,7 +11,8 @@ from systems import BINARY, ROOT, Etcd, Redis, ZooKeeper
 
 BUILT = os.path.join(ROOT, "build", "bench-load")
 ETCD_LOAD, ZK_LOAD = os.path.join(BUILT, "etcd_load"), os.path.join(BUILT, "zk_load")
-HTTP_LOAD = os.path.join(ROOT, "bench", "http_load.lua")
+DRIVERS = os.path.join(ROOT, "bench", "drivers")
+HTTP_LOAD = os.path.join(DRIVERS, "http_load.lua")
 KEYS = 100_000
 EVENTUAL = "W = R = 1"  # our own, as a peer
 SECONDS = 1  # of a run, but for redis-benchmark's
@@ -23,12 +24,12 @@ def build_loads(peers):
     """Our load programs for those of the peers that need one."""
     os.makedirs(BUILT, exist_ok=True)
     if Etcd in peers:
-        subprocess.run(["go", "build", "-o", ETCD_LOAD, os.path.join(ROOT, "bench/etcd_load.go")],
+        subprocess.run(["go", "build", "-o", ETCD_LOAD, os.path.join(DRIVERS, "etcd_load.go")],
                        env={**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode"},
                        check=True)
     if ZooKeeper in peers:
         subprocess.run(["cc", "-O2", "-DTHREADED", "-o", ZK_LOAD,
-                        os.path.join(ROOT, "bench/zk_load.c"), "-lzookeeper_mt"], check=True)
+                        os.path.join(DRIVERS, "zk_load.c"), "-lzookeeper_mt"], check=True)
 
 
 @dataclasses.dataclass(frozen=True)

@@ -2,7 +2,7 @@
 # time with -O1, and 55 % with -Og, which is no slower than -O0.
 
 # The libraries that serve requests.
-set(request_path base model raft dynamo wire front store script kv node net)
+set(request_path base model raft dynamo wire front store script kv commands node net)
 
 set(test_optimization $<IF:$<CONFIG:Release>,-Og,-O0>)
 

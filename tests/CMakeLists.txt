@@ -22,20 +22,21 @@ add_dependencies(unit_tests e2e_libraries)
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
 target_link_libraries(fuzz_replay PRIVATE kvorum_flags)
 
-# The test e2e/NAME, which runs e2e/FILE_test.py with the further arguments.
+# The test e2e/NAME, which runs e2e/AREA/FILE_test.py with the further arguments.
 function(e2e_test name file)
-  add_test(NAME e2e/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${file}_test.py -v ${ARGN})
+  file(GLOB path e2e/*/${file}_test.py)
+  add_test(NAME e2e/${name} COMMAND Python3::Interpreter ${path} -v ${ARGN})
   set_tests_properties(e2e/${name} PROPERTIES TIMEOUT 900 COST 1  # long ones first
     ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
   set_property(TEST e2e/${name} APPEND PROPERTY
-               ENVIRONMENT TEST_OUTPUT_DIR=${CMAKE_BINARY_DIR}/test-output/e2e/${name})
+               ENVIRONMENT TEST_OUTPUT_DIR=${CMAKE_BINARY_DIR}/test-output/e2e/${name}
+                           PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e)
 endfunction()
 
 # Each file names its group in a comment (docs/internals/testing.md).
 kvorum_glob(files e2e/*_test.py)
 foreach(file ${files})
-  string(REGEX REPLACE "^e2e/(.*)_test[.]py$" "\\1" name ${file})
+  string(REGEX REPLACE "^.*/(.*)_test[.]py$" "\\1" name ${file})
   file(STRINGS ${file} line REGEX "^# Test group: ")
   if(NOT line MATCHES "^# Test group: (everyday|check|processes|none)$")
     message(FATAL_ERROR "tests/${file} needs one line `# Test group: NAME`, where NAME is "

@@ -26,7 +26,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 PASSED = CACHE / "kvorum" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
 CLANG_TIDY = "clang-tidy-14"  # later versions have more checks under the same patterns
-FLAGS = ["-xc++", "-std=c++20", "-Isrc", "-Wno-pragma-once-outside-header"]
+FLAGS = ["-xc++", "-std=c++20", "-Isrc", "-Itests", "-Wno-pragma-once-outside-header"]
 
 
 def tracked() -> list[str]:

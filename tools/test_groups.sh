@@ -4,6 +4,14 @@
 slow_modules='sim|lab|twin'  # whose unit tests `./dev test` leaves to the check
 long_labels='more|topologies'  # of the tests that `./dev check` omits
 
+# The libraries that have unit tests.
+modules() { basename -a src/*/ tests/twin; }
+
+e2e_file() { echo tests/e2e/*/"$1"_test.py; }
+
+# run_e2e NAME [unittest options]
+run_e2e() { PYTHONPATH=$PWD/tests/e2e python3 -B "$(e2e_file "$1")" "${@:2}"; }
+
 # Without an argument: the everyday tests, which are the unit tests and the real processes that
 # matter most.
 cmd_test() {
@@ -57,10 +65,10 @@ test_preset() {
 
 # What `./dev test` runs. The unit tests need no client library, so they answer first.
 everyday_phases() {
-  local selection=(--label-exclude "$long_labels|check") modules
-  mapfile -t modules < <(basename -a src/*/ | grep -Exv "$slow_modules")
+  local selection=(--label-exclude "$long_labels|check") quick
+  mapfile -t quick < <(modules | grep -Exv "$slow_modules")
   cmd_setup build unit
-  phase build "./dev build" build_preset release kvorum e2e_libraries "${modules[@]/%/_test}"
+  phase build "./dev build" build_preset release kvorum e2e_libraries "${quick[@]/%/_test}"
   if ! has_failed build; then
     phase "unit tests" "./dev test" run_ctest release "${selection[@]}" \
       --exclude-regex "^(e2e|bench|$slow_modules)[/_]"
@@ -118,7 +126,7 @@ test_fuzzed() {
 # or of all.
 test_sanitized() {
   local clusters='sim|lab|app' folders
-  folders=$(basename -a src/*/)
+  folders=$(modules)
   case ${1:-} in
     '') ;;
     clusters) folders=$(grep -Ex "$clusters" <<<"$folders") ;;
@@ -135,9 +143,9 @@ test_sanitized() {
 # left out: the library is not instrumented, so its atomic operations would be reported as races.
 test_threads() {
   cmd_setup build unit
-  build_preset tsan net_test load_test store_test
+  build_preset tsan net_test load_generator_test store_test
   local store='store/((ReadAhead|Shrinking)\.|.*\.ReadsBesideWrites/Mem)'
-  run_ctest tsan --tests-regex "^(net/|load/(Run|Worker)\.|$store)" \
+  run_ctest tsan --tests-regex "^(net/|load_generator/(Run|Worker)\.|$store)" \
     --exclude-regex '^net/(ClientOutput|PeerQueue|TlsPair)\.'
 }
 
@@ -155,8 +163,8 @@ test_containers() {
   if [ -n "${KVORUM_BIN:-}" ]; then cmd_setup containers; else build_program containers; fi
   [ $# -gt 0 ] || names=(chart compose pods)
   for name in "${names[@]}"; do
-    say "tests/e2e/${name}_test.py"
-    PATH=$tools/bin:$PATH python3 -B "tests/e2e/${name}_test.py" -v
+    say "$(e2e_file "$name")"
+    PATH=$tools/bin:$PATH run_e2e "$name" -v
   done
 }
 
@@ -189,7 +197,7 @@ cmd_mutants() {
   say "mutation tests"
   python3 tests/mutants.py build/mutants/src/app/kvorum "$@"
   say "scenarios without their mechanisms"
-  KVORUM_BIN=$PWD/build/mutants/src/app/kvorum python3 -B tests/e2e/lessons_test.py -k mutant
+  KVORUM_BIN=$PWD/build/mutants/src/app/kvorum run_e2e lessons -k mutant
 }
 
 run_ctest() {

@@ -26,12 +26,13 @@ FORMATTED_RECORD = "build/formatted.txt"
 # Third-party headers that stay behind one door.
 CONFINED = [
     (r"rocksdb/", r"src/store/(rocks|forgetful)\w*\.(cc|h)$", "src/store/rocks*"),
-    (r"(boost/(asio|beast)|asio)[/.]", r"(src/(front|net|client|load|app)|tests|bench)/",
-     "front, net, client, load, app"),
+    (r"(boost/(asio|beast)|asio)[/.]",
+     r"(src/(front|net|client|load_generator|importer|psync|app)|tests|bench)/",
+     "front, net, client, load_generator, importer, psync, app"),
     (r"sys/socket|netinet/|arpa/", r"(src/(net|client|app)|tests|bench)/", "net, client, app"),
 ]
 
-PURE = ["base", "model", "quorum", "raft", "dynamo", "rdb", "kv", "node"]
+PURE = ["base", "model", "quorum", "raft", "dynamo", "rdb", "kv", "commands", "health", "node"]
 PURE_EXCEPT = ["src/base/check.cc", "src/base/mutant.cc"]
 GLOBAL = r"(?<![\w:])(std)?::"  # `::open(` and `std::rand(`, but not a member of ours
 BANNED = [

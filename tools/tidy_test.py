@@ -70,13 +70,13 @@ class Includes(TidyTest):
 
     def test_a_module_of_the_node_uses_only_those_of_its_row(self):
         self.expect_lines(
-            "include", "src/node/auth/logins.cc",
-            ['#include "node/ordered/partition.h"', '#include "node/replica.h"'],
-            ['#include "node/session/session.h"', '#include "node/runtime.h"'])
+            "include", "src/node/base/auth/logins.cc",
+            ['#include "node/replication/ordered/partition.h"', '#include "node/replica.h"'],
+            ['#include "node/base/session/session.h"', '#include "node/base/runtime.h"'])
         self.expect_lines("include", "src/node/auth/logins_test.cc",
                           ['#include "node/tests/test_cluster.h"'], [""])
-        self.expect_lines("include", "src/node/runtime.h", ['#include "node/auth/logins.h"'], [""])
-        self.expect_lines("include", "src/node/unlisted/a.cc", ['#include "node/runtime.h"'])
+        self.expect_lines("include", "src/node/base/runtime.h", ['#include "node/base/auth/logins.h"'], [""])
+        self.expect_lines("include", "src/node/unlisted/a.cc", ['#include "node/base/runtime.h"'])
 
     def test_an_include_without_its_folder(self):
         self.expect({SRC: '#include "message.h"\n'}, (SRC, 1, "include"))

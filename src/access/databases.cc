@@ -4,7 +4,7 @@
 
 #include "base/parse.h"
 #include "base/words.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::access {
 namespace {

@@ -12,8 +12,8 @@
 #include "access/catalog.h"
 #include "access/databases.h"
 #include "base/error.h"
-#include "kv/glob.h"
-#include "model/level.h"
+#include "kv/base/glob.h"
+#include "model/levels/level.h"
 
 namespace kvorum::access {
 

@@ -1,13 +1,13 @@
 # The program, and its parts as libraries so that tests reach them. The partial program of
 # `./dev up` lacks the subcommands of these directories, apart from their *_flags.cc.
 kvorum_glob(instruments audit/*.cc bench/*.cc check/*.cc demo/*demo.cc demo/narrator.cc
-            import/*.cc run/*.cc sim/*.cc)
+            import/*.cc run/*.cc sim/*.cc common/stage/*.cc)
 list(FILTER instruments EXCLUDE REGEX "_(flags|test)[.]cc$")
 kvorum_glob(partial partial/*.cc)
 
 find_package(spdlog REQUIRED)
 find_package(ZLIB REQUIRED)
-configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
+configure_file(common/version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/common/version.h)
 
 # The scenarios of `kvorum demo` become the rows of a table in a header.
 set(rows "")
@@ -21,7 +21,8 @@ configure_file(demo/demo_scenarios.h.in generated/app/demo/demo_scenarios.h @ONL
 
 kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}
-  DEPS base model text access wire front rdb dynamo kv node store net client trace
+  DEPS base model text access wire front rdb dynamo kv commands node store net client trace psync
+       health
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
@@ -29,7 +30,7 @@ kvorum_cold(kvorum_app)
 
 add_library(kvorum_instruments OBJECT ${instruments})
 target_link_libraries(kvorum_instruments PUBLIC kvorum_app kvorum_sim kvorum_check kvorum_lab
-                      kvorum_load)
+                      kvorum_load_generator kvorum_importer)
 kvorum_batches(kvorum_instruments "" ${instruments})
 kvorum_precompile(kvorum_instruments source_headers)
 kvorum_warm(kvorum_instruments)
@@ -52,4 +53,4 @@ foreach(program kvorum kvorum_partial)
     target_link_libraries(${program} PRIVATE ${JEMALLOC})
   endif()
 endforeach()
-kvorum_link_first(kvorum kvorum_sim kvorum_check kvorum_load)
+kvorum_link_first(kvorum kvorum_sim kvorum_check kvorum_load_generator)

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "app/common/kept_inputs.h"
+#include "app/common/verbs.h"
+#include "app/common/version.h"
 #include "app/help/help.h"
-#include "app/kept_inputs.h"
-#include "app/verbs.h"
-#include "app/version.h"
 #include "base/mutant.h"
 
 namespace kvorum::app {

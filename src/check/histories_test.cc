@@ -6,8 +6,8 @@
 #include <map>
 #include <sstream>
 
+#include "check/input/load.h"
 #include "check/judge.h"
-#include "check/load/load.h"
 
 namespace kvorum::check {
 namespace {

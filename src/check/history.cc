@@ -5,7 +5,7 @@
 #include <iterator>
 
 #include "base/shown_text.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check {
 

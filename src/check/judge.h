@@ -7,7 +7,7 @@
 
 #include "check/history.h"
 #include "check/verdict.h"
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum::check {
 

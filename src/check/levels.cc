@@ -9,16 +9,16 @@
 #include "check/judge.h"
 #include "check/quorum/quorum.h"
 #include "check/shrink.h"
-#include "model/keyspace.h"
-#include "model/level.h"
-#include "model/level_table.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::check {
 namespace {
 
 constexpr ModelKind kJudged[] = {
 #define KVORUM_LEVEL(kind, word, own, ordered, moves, judged) ModelKind::judged,
-#include "model/levels.def"
+#include "model/levels/levels.def"
 #undef KVORUM_LEVEL
 };
 

@@ -66,7 +66,8 @@
 // it all. A write gets a stamp above the session's, and so wins over all that it has seen. In
 // causal keyspaces its row names all that, too (causal.cc).
 //
-// Moves. A partition changes its replicas in phases (model/placement.h; owners.h, move.cc).
+// Moves. A partition changes its replicas in phases (model/keyspaces/placement.h; owners.h,
+// move.cc).
 //
 // Rows colder than memory. The host may let values leave memory of rows that the disk has as they
 // are (on_disk(), evict()). Who needs such a value waits for it: a read or a write of ours, a
@@ -93,11 +94,11 @@
 
 #include "base/error.h"
 #include "base/time.h"
-#include "dynamo/disk_state.h"
 #include "dynamo/message.h"
-#include "dynamo/token.h"
-#include "dynamo/version.h"
-#include "model/peer_ranking.h"
+#include "dynamo/records/disk_state.h"
+#include "dynamo/records/version.h"
+#include "dynamo/requests/token.h"
+#include "model/cluster/peer_ranking.h"
 
 namespace kvorum::dynamo {
 
@@ -144,7 +145,7 @@ struct PartitionConfig {
   Duration interval = 100ms;  // of writes to disk where it is not
   bool causal = false;        // rows name what their writers had seen
   bool everywhere = false;    // every node holds a replica, so nobody stands in for one
-  // As in Placement (model/placement.h).
+  // As in Placement (model/keyspaces/placement.h).
   std::uint64_t placement = 0;
   MovePhase phase = MovePhase::kStable;
   std::uint64_t complete = 0;

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "dynamo/each_row.h"
+#include "dynamo/records/each_row.h"
 
 namespace kvorum::dynamo {
 namespace {

@@ -6,14 +6,14 @@
 #include <optional>
 #include <vector>
 
+#include "dynamo/convergence/hints.h"
+#include "dynamo/convergence/rounds.h"
 #include "dynamo/core.h"
-#include "dynamo/hints.h"
 #include "dynamo/merge/gaps.h"
 #include "dynamo/merge/queries.h"
 #include "dynamo/partitions.h"
-#include "dynamo/reads.h"
-#include "dynamo/rounds.h"
-#include "dynamo/writes.h"
+#include "dynamo/requests/reads.h"
+#include "dynamo/requests/writes.h"
 
 namespace kvorum::dynamo {
 

@@ -7,7 +7,7 @@
 #include <limits>
 
 #include "base/time.h"
-#include "dynamo/table.h"
+#include "dynamo/records/table.h"
 
 namespace kvorum::dynamo {
 

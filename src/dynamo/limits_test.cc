@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "dynamo/conflict_list.h"
+#include "dynamo/records/conflict_list.h"
 #include "dynamo/test_cluster.h"
 
 namespace kvorum::dynamo::test::limits_test {

@@ -13,7 +13,7 @@
 #include <tuple>
 #include <vector>
 
-#include "dynamo/version.h"
+#include "dynamo/records/version.h"
 
 namespace kvorum::dynamo {
 namespace {

@@ -12,11 +12,11 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "dynamo/frontier.h"
-#include "dynamo/key_list.h"
-#include "dynamo/row_list.h"
-#include "dynamo/table.h"
-#include "dynamo/version.h"
+#include "dynamo/convergence/frontier.h"
+#include "dynamo/records/key_list.h"
+#include "dynamo/records/row_list.h"
+#include "dynamo/records/table.h"
+#include "dynamo/records/version.h"
 
 namespace kvorum::dynamo {
 
@@ -117,7 +117,7 @@ struct Message {
   Share share = Share::kCount;      // kWrite
   // kReadDone, kQueryDone: a counter of the sender that the readers' tokens need (unconfirmed.h).
   std::uint64_t exposed = 0;
-  ReachedTime reached;  // kReadDone; the node sets and reads it (node/cluster/clock.h)
+  ReachedTime reached;  // kReadDone; the node sets and reads it (node/base/cluster/clock.h)
   // kRead, kSync and their answers: the sender's. The receiving node advances its clock to it.
   std::optional<TimeRange> time;
   std::uint8_t purposes = 0;  // for message traces and the link's queue; not sent

@@ -1,5 +1,5 @@
 // The nodes of one partition, and what each of them is for in the present phase of a move
-// (model/placement.h). Without a move, every set here is that of the replicas.
+// (model/keyspaces/placement.h). Without a move, every set here is that of the replicas.
 #pragma once
 
 #include <vector>

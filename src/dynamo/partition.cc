@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "dynamo/each_row.h"
+#include "dynamo/records/each_row.h"
 
 namespace kvorum::dynamo {
 

@@ -7,18 +7,18 @@
 #include <map>
 #include <optional>
 
-#include "dynamo/actors.h"
+#include "dynamo/convergence/cover.h"
+#include "dynamo/convergence/cut_tracker.h"
+#include "dynamo/convergence/garbage_scan.h"
+#include "dynamo/convergence/move.h"
+#include "dynamo/convergence/reconcile.h"
+#include "dynamo/convergence/refill.h"
 #include "dynamo/core.h"
-#include "dynamo/cover.h"
-#include "dynamo/cut_tracker.h"
-#include "dynamo/deadlines.h"
-#include "dynamo/fetch_queue.h"
-#include "dynamo/garbage_scan.h"
 #include "dynamo/limits.h"
-#include "dynamo/move.h"
 #include "dynamo/owners.h"
-#include "dynamo/reconcile.h"
-#include "dynamo/refill.h"
+#include "dynamo/records/actors.h"
+#include "dynamo/records/fetch_queue.h"
+#include "dynamo/requests/deadlines.h"
 #include "dynamo/self.h"
 #include "dynamo/send_queue.h"
 

@@ -8,16 +8,16 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "dynamo/clock.h"
-#include "dynamo/conflict_list.h"
+#include "dynamo/convergence/frontiers.h"
 #include "dynamo/core.h"
-#include "dynamo/disk.h"
-#include "dynamo/frontiers.h"
 #include "dynamo/limits.h"
 #include "dynamo/merge/records.h"
 #include "dynamo/outbox.h"
 #include "dynamo/peers.h"
-#include "dynamo/plain_records.h"
+#include "dynamo/records/clock.h"
+#include "dynamo/records/conflict_list.h"
+#include "dynamo/records/disk.h"
+#include "dynamo/records/plain_records.h"
 #include "dynamo/schedule.h"
 #include "dynamo/timers.h"
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "dynamo/core.h"
-#include "dynamo/key_list.h"
-#include "dynamo/row_list.h"
+#include "dynamo/records/key_list.h"
+#include "dynamo/records/row_list.h"
 
 namespace kvorum::dynamo {
 

@@ -2,7 +2,7 @@ find_package(nlohmann_json REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 find_package(simdjson REQUIRED)
 kvorum_library(front
-  DEPS base text model wire access
+  DEPS base text model wire access health
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core simdjson::simdjson OpenSSL::Crypto fmt)
 
 # The console's files become the rows of a table in a header.

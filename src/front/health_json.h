@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "model/status/health.h"
+#include "health/health.h"
 
 namespace kvorum::front {
 

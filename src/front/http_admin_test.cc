@@ -6,8 +6,8 @@
 
 #include "front/http_front.h"
 #include "front/test_client.h"
-#include "model/status/decode.h"
-#include "model/status/status_reply.h"
+#include "health/decode.h"
+#include "health/status_reply.h"
 
 namespace kvorum::front::admin_test {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "front/http_front.h"
 #include "front/test_client.h"
-#include "model/status/status_reply.h"
+#include "health/status_reply.h"
 
 namespace kvorum::front::console_test {
 namespace {

@@ -17,8 +17,8 @@
 #include "front/http_response.h"
 #include "front/http_target.h"
 #include "front/reply_tree.h"
-#include "model/members.h"
-#include "model/receipt.h"
+#include "model/cluster/members.h"
+#include "model/levels/receipt.h"
 
 namespace kvorum::front {
 

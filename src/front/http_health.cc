@@ -4,8 +4,8 @@
 #include "front/health_json.h"
 #include "front/http_console.h"
 #include "front/status_exchange.h"
-#include "model/status/health_text.h"
-#include "model/status/text.h"
+#include "health/health_text.h"
+#include "health/text.h"
 
 namespace kvorum::front {
 namespace {

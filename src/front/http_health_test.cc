@@ -6,8 +6,8 @@
 
 #include "front/http_front.h"
 #include "front/test_client.h"
-#include "model/status/health_text.h"
-#include "model/status/status_reply.h"
+#include "health/health_text.h"
+#include "health/status_reply.h"
 
 namespace kvorum::front::health_test {
 namespace {

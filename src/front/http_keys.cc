@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "front/api_json.h"
 #include "front/http_console.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::front {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/checksum.h"
 #include "front/http_front.h"
 #include "front/test_client.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::front::keys_test {
 namespace {

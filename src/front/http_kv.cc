@@ -6,7 +6,7 @@
 #include "base/percent.h"
 #include "front/http_exchange.h"
 #include "front/json_value.h"
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum::front {
 namespace {

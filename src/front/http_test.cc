@@ -8,8 +8,8 @@
 #include "front/http_origin.h"
 #include "front/http_scan.h"
 #include "front/test_client.h"
-#include "model/level.h"
-#include "model/status/status_reply.h"
+#include "health/status_reply.h"
+#include "model/levels/level.h"
 
 namespace kvorum::front {
 namespace {

@@ -9,9 +9,9 @@
 #include <optional>
 #include <vector>
 
-#include "model/members.h"
-#include "model/status/health.h"
-#include "model/status/text.h"
+#include "health/health.h"
+#include "health/text.h"
+#include "model/cluster/members.h"
 
 namespace kvorum::front {
 namespace {

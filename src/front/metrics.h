@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "model/status/info.h"
-#include "model/status/node_status.h"
+#include "health/info.h"
+#include "health/node_status.h"
 
 namespace kvorum::front {
 

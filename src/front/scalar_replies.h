@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "model/level.h"
-#include "model/receipt.h"
+#include "model/levels/level.h"
+#include "model/levels/receipt.h"
 #include "model/reply.h"
 
 namespace kvorum::front {

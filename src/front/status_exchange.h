@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "front/http_exchange.h"
-#include "model/status/status_reply.h"
+#include "health/status_reply.h"
 
 namespace kvorum::front {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "front/api_json.h"
-#include "model/status/text.h"
+#include "health/text.h"
 
 namespace kvorum::front {
 namespace {

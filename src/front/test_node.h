@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/parse.h"
 #include "front/front.h"
-#include "model/receipt.h"
+#include "model/levels/receipt.h"
 
 namespace kvorum::front {
 

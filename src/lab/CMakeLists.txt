@@ -6,7 +6,7 @@ configure_file(scenario_schema.h.in ${generated}/lab/scenario_schema.h @ONLY)
 
 kvorum_library(lab
   EXTRA_TESTS ../check/test_history.cc
-  DEPS base model text wire client trace sim check
+  DEPS base model text wire client trace sim check health
   LONG_TESTS Produced.Causal* Produced.Overlapping* ScenarioErrors.AreOneLine* SeedRun.Swarm*
              SimPlay.TheScenarios*)
 kvorum_warm(kvorum_lab)

@@ -17,7 +17,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum {
 

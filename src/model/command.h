@@ -38,7 +38,7 @@ enum class Op : std::uint8_t {
   kCloseClient = 17,  // number = client id; answers 1 or 0
   kOnce = 18,  // a numbered command of a KV.ONCE client: number = client id, number2 = sequence,
   // args[0] = the encoded inner command, args[1] = answered-below mark as decimal text,
-  // then from version 7 optionally ":" and the refusal that it knows (kv/clients.h)
+  // then from version 7 optionally ":" and the refusal that it knows (kv/machine/clients.h)
   kExec = 19,           // a transaction: args conditions, commands (model/transaction.h)
   kCall = 20,           // number = a Call that writes (model/calls.h); args as the client gave them
   kLoadScript = 21,     // args text; answers its name
@@ -49,21 +49,23 @@ enum class Op : std::uint8_t {
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
                       // one in a partition's log starts deletion tracking (kv/storage/deletions.h)
-  kEffects = 26,  // what the leader logs in place of an evaluated command (kv/evaluation/effects.h)
-  kStore = 27,    // an effect: args key, packed collection; number = its type, number2 = its Call
+  kEffects = 26,      // what the leader logs in place of an evaluated command
+                      // (kv/machine/evaluation/effects.h)
+  kStore = 27,  // an effect: args key, packed collection; number = its type, number2 = its Call
   // KV.ONCE on behalf of the user named by the last argument, who owns the clients that it opens.
   kUserClient = 28,   // as kOpenClient, or as kCloseClient if number2 is 1
   kUserOnce = 29,     // as kOnce
   kCacheScript = 30,  // an effect: args SHA-1, text
   kScriptTime = 31,   // an effect: a script has read TIME
-  // The script catalog (kv/script_catalog.h). `old` names a library of version 5 to retire. With
+  // The script catalog (kv/commands/script_catalog.h). `old` names a library of version 5 to
+  // retire. With
   // kVersion7, number2 of the three that add code limits the size of all loaded code.
   kCatalogScript = 34,   // args SHA-1, text
   kCatalogLibrary = 35,  // args CheckedLibrary [old]; flag kIfPresent: it may replace one
   kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
   kCatalogFence = 37,    // number = a revision, number2 = that of a SCRIPT FLUSH, or 0
   kCatalogRestore = 38,  // args old names, CheckedLibrary ...; number = a RestorePolicy
-  // From cluster version 20 on, and never inside another command (kv/feed.h).
+  // From cluster version 20 on, and never inside another command (kv/commands/streams/feed.h).
   kCreateFeed = 39,  // args CREATE key [option ...]; number = MAXBYTES (model/feed.h)
   kDropFeed = 40,    // args DROP key
   // Reads: served from the applied state, never logged. PeerOp has some numbers of this range.
@@ -77,7 +79,7 @@ enum class Op : std::uint8_t {
   kType = 71,        // args key
   kKeys = 72,        // args pattern
   kScan = 73,  // args [pattern]; number = cursor, number2 = count; flags = the wanted kv::Type + 1.
-               // Answers [next cursor, keys]; see kv/machine.h
+               // Answers [next cursor, keys]; see kv/machine/machine.h
   kDbSize = 74,
   kRandomKey = 75,     // number = a draw by the node, uniform over 64 bits
   kDump = 76,          // the same with whole rows
@@ -119,7 +121,8 @@ constexpr bool is_transaction(Op op) {
   return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead || op == Op::kEffects;
 }
 
-// Cluster versions (node/version.h). The oldest is that of the last release: no node runs below it.
+// Cluster versions (node/base/version.h). The oldest is that of the last release: no node runs
+// below it.
 inline constexpr std::uint32_t kOldestVersion = 20;
 inline constexpr std::uint32_t kNewestVersion = 21;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;  // that stored runs and snapshots name
@@ -171,10 +174,11 @@ enum CommandFlag : std::int32_t {
   kHasValueLimit = 1 << 16,   // only in the encoding: Command::value_limit follows that
   kVersion7 = 1 << 17,        // made under cluster version 7 or later; see mark_version7()
   // A script, or the outermost command around scripts, from cluster version 10 on: its first key
-  // chooses the partition (kv/evaluation/redirect.h).
+  // chooses the partition (kv/machine/evaluation/redirect.h).
   kMayRedirect = 1 << 18,
-  kRestoresSparse = 1 << 19,  // RESTORE, from cluster version 18 on (kv/rdb/restore_flags.h)
-  kFollowsPop = 1 << 20,      // a blocking pop, from cluster version 20 on (kv::PopChain)
+  kRestoresSparse =
+      1 << 19,            // RESTORE, from cluster version 18 on (kv/commands/dump/restore_flags.h)
+  kFollowsPop = 1 << 20,  // a blocking pop, from cluster version 20 on (kv::PopChain)
   // This bit and those above it come from a newer program (kv::is_supported()).
   kFirstUnknownFlag = 1 << 21,
 };
@@ -189,7 +193,7 @@ struct Command {
   std::int64_t number = 0;
   std::int64_t number2 = 0;
   boost::container::small_vector<ByteView, 4> args;
-  std::uint32_t memory_limit_kb = 0;  // see kv/memory_limit.h; 0: none
+  std::uint32_t memory_limit_kb = 0;  // see kv/commands/memory_limit.h; 0: none
   std::uint32_t value_limit = 0;      // in bytes, if it is above the configured one; otherwise 0
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
@@ -256,7 +260,7 @@ bool decode(Reader& reader, Command& command);
 // A run: consecutive commands of one node, numbered seq, seq + 1, ... under the node's client id.
 // An entry's payload is runs, one behind another. Nodes send runs go-back-N: kv/ applies a run's
 // commands only from the next expected number on, so a repeat is skipped and a gap is refused
-// (kv/machine.h).
+// (kv/machine/machine.h).
 struct RunHead {
   ClientId client;
   std::uint64_t first_seq = 0;  // from 1

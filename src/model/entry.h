@@ -17,8 +17,10 @@ enum class EntryType : std::uint8_t {
   kEmpty = 0,     // a new leader's first entry, or one that only moves log time on
   kCommands = 1,  // payload: runs of commands (model/command.h)
   kConfig = 2,    // payload: raft::encode(Config)
-  kRows = 3,      // of a leaderless partition's log, on disk alone: node/leaderless/journal.h
-  kPart = 4,      // of a payload of commands that spans several entries: node/ordered/series.h
+  kRows =
+      3,  // of a leaderless partition's log, on disk alone: node/replication/leaderless/journal.h
+  kPart =
+      4,  // of a payload of commands that spans several entries: node/replication/ordered/series.h
 };
 
 // A longer payload is sent to peers in parts (wire/peer.h).
@@ -82,7 +84,7 @@ struct LogPosition {
 };
 
 // Identifies the last write of a key; also its ETag. Within a partition, versions rise with the log
-// (kv/version_counter.h).
+// (kv/base/version_counter.h).
 struct Version {
   std::uint64_t packed = 0;
 

@@ -1,5 +1,5 @@
 // The definition of a change feed: a stream to which a partition appends each change of its keys
-// (kv/feed.h).
+// (kv/commands/streams/feed.h).
 #pragma once
 
 #include <array>

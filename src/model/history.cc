@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <iterator>
 
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 #include "text/json_writer.h"
 
 namespace kvorum {

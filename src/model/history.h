@@ -33,7 +33,7 @@ enum class Ended : std::uint8_t {
   kUnknown,  // may take effect at any moment after its start, or never
 };
 
-enum class Conflict : std::uint8_t;  // model/keyspace.h
+enum class Conflict : std::uint8_t;  // model/keyspaces/keyspace.h
 
 // What the quorum model needs to know about an operation.
 struct QuorumRecord {

@@ -5,7 +5,7 @@
 
 #include "model/calls.h"
 #include "model/command.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 #include "model/transaction.h"
 
 namespace kvorum {

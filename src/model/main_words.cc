@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum {
 

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/error.h"
-#include "model/keyspace.h"
-#include "model/level.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level.h"
 
 namespace kvorum {
 

@@ -4,11 +4,11 @@
 #include <set>
 
 #include "base/checksum.h"
+#include "model/cluster/meta.h"
 #include "model/command.h"
 #include "model/entry.h"
-#include "model/keyspace.h"
-#include "model/level.h"
-#include "model/meta.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level.h"
 
 namespace kvorum {
 namespace {

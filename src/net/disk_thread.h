@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "node/disk.h"
+#include "node/base/disk.h"
 
 namespace kvorum::net {
 

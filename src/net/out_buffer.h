@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "net/tls.h"
-#include "net/transport.h"
+#include "net/clients/transport.h"
+#include "net/tls/tls.h"
 
 namespace kvorum::net {
 

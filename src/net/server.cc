@@ -8,7 +8,7 @@
 
 #include "front/resp_front.h"
 #include "model/command.h"
-#include "net/prober.h"
+#include "net/peers/prober.h"
 #include "net/server_impl.h"
 
 namespace kvorum::net {

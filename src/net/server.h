@@ -16,8 +16,8 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "front/front.h"
-#include "net/tls.h"
-#include "node/disk.h"
+#include "net/tls/tls.h"
+#include "node/base/disk.h"
 #include "node/node.h"
 #include "wire/resp.h"
 
@@ -67,13 +67,13 @@ struct ServerOptions {
   std::size_t output_pause_bytes = std::size_t{1}
                                    << 20;  // unsent replies; above: its requests wait
   // Above, a client is cut off when it reads nothing for so long; at once when replies that cannot
-  // wait, as those of writes (node/ordered/write.h), add more than output_pause_bytes.
+  // wait, as those of writes (node/replication/ordered/write.h), add more than output_pause_bytes.
   std::size_t output_limit_bytes = std::size_t{64} << 20;
   Duration output_patience = 10s;
   // Requests buffered for a client that is not reading its replies. At the limit the server stops
   // reading, and ends the connection with an error if the client reads nothing for output_patience.
   std::size_t max_pipeline_bytes = std::size_t{256} << 20;
-  // Of all clients together (node/client_memory.h), until CONFIG SET replaces it. 0: no limit.
+  // Of all clients together (node/base/client_memory.h), until CONFIG SET replaces it. 0: no limit.
   std::size_t client_memory_bytes = 0;
   std::size_t peer_queue_bytes = std::size_t{64}
                                  << 20;  // unsent bytes to one peer; above: messages are dropped

@@ -5,16 +5,16 @@
 #include <memory>
 #include <vector>
 
-#include "net/client_port.h"
+#include "net/clients/client_port.h"
+#include "net/clients/memory_guard.h"
 #include "net/descriptor_limit.h"
 #include "net/disk_thread.h"
-#include "net/fault_caller.h"
 #include "net/loop.h"
-#include "net/memory_guard.h"
-#include "net/peer_link.h"
-#include "net/peer_port.h"
+#include "net/peers/fault_caller.h"
+#include "net/peers/peer_link.h"
+#include "net/peers/peer_port.h"
 #include "net/server.h"
-#include "net/tls_loader.h"
+#include "net/tls/tls_loader.h"
 
 namespace kvorum::net {
 

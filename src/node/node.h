@@ -19,15 +19,15 @@
 
 #include "base/time.h"
 #include "dynamo/message.h"
-#include "model/forward.h"
-#include "model/level.h"
-#include "model/link_state.h"
-#include "model/query.h"
+#include "model/cluster/forward.h"
+#include "model/cluster/link_state.h"
+#include "model/cluster/query.h"
+#include "model/levels/level.h"
 #include "model/reply.h"
-#include "node/disk.h"
-#include "node/options.h"
-#include "node/output.h"
-#include "node/session/connections.h"
+#include "node/base/disk.h"
+#include "node/base/options.h"
+#include "node/base/output.h"
+#include "node/base/session/connections.h"
 #include "raft/message.h"
 
 namespace kvorum::dynamo {
@@ -47,8 +47,8 @@ namespace kvorum::node {
 
 class Node {
  public:
-  // Reads the store (identity is checked by the caller, node/cluster/identity.h) and rebuilds every
-  // partition.
+  // Reads the store (identity is checked by the caller, node/base/cluster/identity.h) and rebuilds
+  // every partition.
   static Result<std::unique_ptr<Node>> open(const Options& options, const store::Store& store,
                                             Connections& connections, Now now);
   virtual ~Node() = default;

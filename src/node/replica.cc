@@ -6,13 +6,13 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "model/cluster/meta.h"
 #include "model/command.h"
-#include "model/meta.h"
-#include "node/auth/users_change.h"
-#include "node/cluster/keyspace_names.h"
-#include "node/cluster/limit_settings.h"
-#include "node/observer.h"
-#include "node/ordered/partition.h"
+#include "node/base/auth/users_change.h"
+#include "node/base/cluster/keyspace_names.h"
+#include "node/base/cluster/limit_settings.h"
+#include "node/base/observer.h"
+#include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -2,9 +2,9 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "node/observer.h"
-#include "node/ordered/partition.h"
+#include "node/base/observer.h"
 #include "node/replica.h"
+#include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -3,7 +3,7 @@
 
 #include "base/codec.h"
 #include "base/mutant.h"
-#include "model/members.h"
+#include "model/cluster/members.h"
 #include "raft/core.h"
 
 namespace kvorum::raft {

@@ -95,7 +95,7 @@ struct Message {
                           // votes asked for: the disk whose vote the candidate counts. 0: see Trust
   Incarnation disk;       // votes asked for: the candidate's own, if its configuration names it;
                           // kAppend: the receiver's, on which the offer counts
-  // Of the sender, for node/cluster/log_clock.h: nothing here looks at them. 0: unknown.
+  // Of the sender, for node/base/cluster/log_clock.h: nothing here looks at them. 0: unknown.
   WallMs wall;
   WallMs log_time;
   std::vector<Entry> entries;  // kAppend

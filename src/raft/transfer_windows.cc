@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "model/peer_thresholds.h"
+#include "model/cluster/peer_thresholds.h"
 
 namespace kvorum::raft {
 

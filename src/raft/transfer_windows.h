@@ -8,7 +8,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
-#include "model/link_state.h"
+#include "model/cluster/link_state.h"
 
 namespace kvorum::raft {
 

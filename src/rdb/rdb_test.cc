@@ -1,5 +1,5 @@
-// Encodings that Debian's Redis does not write, and damaged input. tests/e2e/import_test.py and
-// export_test.py check the others against a real server.
+// Encodings that Debian's Redis does not write, and damaged input. tests/e2e/backups/import_test.py
+// and export_test.py check the others against a real server.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <liblzf/lzf.h>

@@ -1,6 +1,6 @@
 kvorum_library(sim
   EXCLUDE sim_trace.cc
-  DEPS base model wire dynamo node store
+  DEPS base model wire dynamo node store health
   LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
              Sim.TakingOneKind* FeaturesTest.Healing*
   TEST_DEPS check kv raft)

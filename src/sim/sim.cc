@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 #include "raft/raft.h"
 #include "sim/engine/load.h"
 #include "sim/invariants/health_check.h"

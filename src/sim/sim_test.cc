@@ -12,8 +12,8 @@
 
 #include "base/sanitized.h"
 #include "base/test_size.h"
-#include "kv/machine.h"
-#include "model/fault.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/fault.h"
 #include "raft/raft.h"
 #include "sim/corner_table.h"
 #include "sim/corners.h"

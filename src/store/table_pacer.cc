@@ -10,7 +10,7 @@ constexpr std::chrono::microseconds kBulkStep(150);
 constexpr std::chrono::microseconds kLongestBulkStep(1000);  // the rest was spent waiting
 constexpr std::chrono::milliseconds kLogIdleAfter(100);
 // On an overloaded machine, a follower's catch-up pauses for most of a second between two writes
-// (node/pacer.h). A compaction must not take that for idleness. No request waits for one.
+// (node/base/pacer.h). A compaction must not take that for idleness. No request waits for one.
 constexpr std::chrono::milliseconds kLogIdleForCompactionAfter(2000);
 
 }  // namespace

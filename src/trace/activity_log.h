@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "node/observer.h"
-#include "node/ordered/key_events.h"
+#include "node/base/observer.h"
+#include "node/replication/ordered/key_events.h"
 
 namespace kvorum::trace {
 

@@ -9,7 +9,7 @@
 #include "base/shown_text.h"
 #include "dynamo/merge/patch.h"
 #include "model/command.h"
-#include "node/leaderless/merge_values.h"
+#include "node/replication/leaderless/merge_values.h"
 
 namespace kvorum::trace {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "dynamo/message.h"
-#include "model/forward.h"
+#include "model/cluster/forward.h"
 #include "raft/message.h"
 #include "trace/event.h"
 

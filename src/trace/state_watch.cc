@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "dynamo/core.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "raft/raft.h"
 #include "trace/describe.h"
 

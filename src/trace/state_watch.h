@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 #include "node/node.h"
 #include "trace/event.h"
 

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "model/keyspace.h"
-#include "node/observer.h"
+#include "model/keyspaces/keyspace.h"
+#include "node/base/observer.h"
 #include "trace/describe.h"
 #include "trace/event.h"
 #include "trace/state_watch.h"

@@ -1,7 +1,7 @@
 #include "wire/route.h"
 
 #include "base/codec.h"
-#include "model/peer_command.h"
+#include "model/cluster/peer_command.h"
 
 namespace kvorum::wire {
 namespace {

@@ -4,8 +4,8 @@
 #include <cstdint>
 
 #include "dynamo/message.h"
-#include "model/forward.h"
-#include "model/query.h"
+#include "model/cluster/forward.h"
+#include "model/cluster/query.h"
 #include "raft/message.h"
 
 namespace kvorum::wire {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "model/link_state.h"
+#include "model/cluster/link_state.h"
 #include "wire/delivery_window.h"
 #include "wire/route.h"
 

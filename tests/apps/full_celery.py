@@ -1,4 +1,4 @@
-"""Celery on its defaults. tests/e2e/full_queues_test.py describes the interface."""
+"""Celery on its defaults. tests/e2e/applications/full_queues_test.py describes the interface."""
 
 import sys
 

@@ -1,4 +1,4 @@
-"""RQ on its defaults, or with $RESULT_TTL. tests/e2e/full_queues_test.py has the interface."""
+"""RQ on its defaults, or with $RESULT_TTL. full_queues_test.py has the interface."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-# Sidekiq on its defaults. tests/e2e/full_queues_test.py describes the interface.
+# Sidekiq on its defaults. tests/e2e/applications/full_queues_test.py describes the interface.
 ENV["REDIS_URL"] = "redis://127.0.0.1:#{ENV.fetch("PORT")}/0"
 require "sidekiq"
 

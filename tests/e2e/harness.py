@@ -4,6 +4,7 @@ import contextlib
 import functools
 import importlib
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -171,6 +172,11 @@ def node_clients():
     if not os.path.exists(os.path.join(folder, "node_modules", ".package-lock.json")):
         raise AssertionError("the npm packages are not installed: run ./dev setup test")
     return folder
+
+
+def path_of_test(name):
+    """The file NAME_test.py in its area, or None."""
+    return next(pathlib.Path(__file__).parent.glob(f"*/{name}_test.py"), None)
 
 
 def manual_commands(page, heading):

@@ -3,7 +3,7 @@
 import contextlib
 
 from harness import wait_for
-from leaderless_test import Leaderless
+from leaderless.leaderless_test import Leaderless
 
 FAR = 1 << 42  # an expiry time in ms, in the year 2109
 MERGING_MAIN = ("--level", "eventual", "--conflict", "merge")

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "app/members/admin.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "front/advice_json.h"

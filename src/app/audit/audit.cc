@@ -3,11 +3,11 @@
 
 #include <string>
 
-#include "app/address_flags.h"
 #include "app/audit/auditor.h"
-#include "app/backup/output_file.h"
-#include "app/cluster/cluster_run.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "app/common/output_file.h"
+#include "app/common/verbs.h"
 #include "check/positions/file.h"
 #include "check/positions/report.h"
 #include "text/progress_line.h"

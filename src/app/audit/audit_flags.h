@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "app/address_flags.h"
+#include "app/common/address_flags.h"
 #include "base/time.h"
 
 namespace kvorum::app {

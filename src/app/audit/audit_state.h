@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "app/members/admin.h"
+#include "app/common/admin/admin.h"
 #include "check/positions/history.h"
 
 namespace kvorum::app {

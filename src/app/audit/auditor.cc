@@ -10,8 +10,8 @@
 
 #include "app/audit/node_poller.h"
 #include "app/audit/sampler.h"
-#include "app/cluster/cluster_run.h"
-#include "app/draw.h"
+#include "app/common/draw.h"
+#include "app/common/local_cluster/cluster_run.h"
 #include "text/counts.h"
 #include "text/progress_line.h"
 

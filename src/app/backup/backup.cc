@@ -8,16 +8,16 @@
 #include <memory>
 #include <utility>
 
-#include "app/address_flags.h"
 #include "app/backup/backup_input.h"
-#include "app/backup/output_file.h"
-#include "app/memory_guard.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/memory_guard.h"
+#include "app/common/output_file.h"
+#include "app/common/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
-#include "node/backup/checker.h"
-#include "node/pacer.h"
-#include "node/version.h"
+#include "node/base/pacer.h"
+#include "node/base/version.h"
+#include "node/features/backup/checker.h"
 #include "raft/transfer_windows.h"
 
 namespace kvorum::app {

@@ -9,9 +9,9 @@
 #include <csignal>
 #include <cstring>
 
-#include "app/units.h"
-#include "app/verbs.h"
+#include "app/common/verbs.h"
 #include "text/counts.h"
+#include "text/units.h"
 
 namespace kvorum::app {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/backup/format.h"
+#include "node/features/backup/format.h"
 #include "text/status_line.h"
 
 namespace kvorum::app {

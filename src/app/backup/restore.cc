@@ -7,8 +7,8 @@
 
 #include "app/backup/backup_input.h"
 #include "app/backup/restore_target.h"
-#include "app/memory_guard.h"
-#include "app/verbs.h"
+#include "app/common/memory_guard.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

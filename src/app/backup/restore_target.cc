@@ -7,12 +7,12 @@
 #include <cstdio>
 #include <utility>
 
-#include "app/cli/shell_line.h"
-#include "app/draw.h"
-#include "app/server/data_directory.h"
-#include "app/unit_flags.h"
-#include "app/verbs.h"
-#include "node/cluster/identity.h"
+#include "app/common/draw.h"
+#include "app/common/host/data_directory.h"
+#include "app/common/shell/shell_line.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
+#include "node/base/cluster/identity.h"
 
 namespace kvorum::app {
 namespace {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "app/cluster/cluster_dir.h"
-#include "app/cluster/cluster_ops.h"
-#include "node/backup/restorer.h"
+#include "app/common/local_cluster/cluster_dir.h"
+#include "app/common/local_cluster/cluster_ops.h"
+#include "node/features/backup/restorer.h"
 
 namespace CLI {
 class App;

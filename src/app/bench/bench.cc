@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include "app/address_flags.h"
 #include "app/bench/bench_flags.h"
-#include "app/config.h"
-#include "app/endpoint.h"
-#include "app/files.h"
-#include "app/trust.h"
-#include "app/verbs.h"
-#include "load/report.h"
-#include "load/runner.h"
+#include "app/common/address_flags.h"
+#include "app/common/config/config.h"
+#include "app/common/config/trust.h"
+#include "app/common/files.h"
+#include "app/common/verbs.h"
+#include "client/endpoint.h"
+#include "load_generator/report.h"
+#include "load_generator/runner.h"
 #include "net/socket.h"
 #include "text/status_line.h"
 

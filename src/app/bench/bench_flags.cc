@@ -3,8 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "app/unit_flags.h"
-#include "app/verbs.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "load/runner.h"
+#include "app/common/address_flags.h"
+#include "load_generator/runner.h"
 
 namespace kvorum::app {
 

@@ -6,7 +6,7 @@
 #include <chrono>
 
 #include "app/check/check_flags.h"
-#include "app/verbs.h"
+#include "app/common/verbs.h"
 #include "base/shown_text.h"
 #include "base/units.h"
 #include "check/judge.h"

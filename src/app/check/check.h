@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "check/load/load.h"
+#include "check/input/load.h"
 #include "check/verdict.h"
 
 namespace kvorum::app {

@@ -3,7 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "app/verbs.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

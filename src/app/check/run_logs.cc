@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/parse.h"
-#include "check/load/load.h"
+#include "check/input/load.h"
 
 namespace kvorum::app {
 namespace {

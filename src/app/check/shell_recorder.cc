@@ -1,4 +1,4 @@
-#include "app/cli/shell_recorder.h"
+#include "app/common/shell/shell_recorder.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -12,9 +12,9 @@
 #include <limits>
 #include <optional>
 
-#include "app/cli/cli_words.h"
-#include "app/files.h"
-#include "app/verbs.h"
+#include "app/common/files.h"
+#include "app/common/shell/cli_words.h"
+#include "app/common/verbs.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "lab/report/run_logs.h"

@@ -12,13 +12,13 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "app/cli/cli_session.h"
 #include "app/cli/cli_shell.h"
-#include "app/config.h"
-#include "app/members/admin.h"
-#include "app/trust.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/config.h"
+#include "app/common/config/trust.h"
+#include "app/common/shell/cli_session.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "app/cli/cli_words.h"
-#include "app/verbs.h"
+#include "app/common/shell/cli_words.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

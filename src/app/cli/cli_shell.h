@@ -1,7 +1,7 @@
 // The interactive shell: line editing, history, completion.
 #pragma once
 
-#include "app/cli/cli_session.h"
+#include "app/common/shell/cli_session.h"
 
 namespace kvorum::app {
 

@@ -2,10 +2,10 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "app/cluster/cluster_ops.h"
-#include "app/config.h"
-#include "app/unit_flags.h"
-#include "app/verbs.h"
+#include "app/common/config/config.h"
+#include "app/common/local_cluster/cluster_ops.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 #include "model/spelling.h"
 
 namespace kvorum::app {

@@ -3,13 +3,13 @@
 
 #include <algorithm>
 
-#include "app/cli/shell_line.h"
-#include "app/cluster/cluster_ops.h"
-#include "app/cluster/cluster_run.h"
-#include "app/cluster/cluster_zones.h"
-#include "app/members/admin.h"
-#include "app/trust.h"
-#include "app/verbs.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/trust.h"
+#include "app/common/local_cluster/cluster_ops.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "app/common/local_cluster/cluster_zones.h"
+#include "app/common/shell/shell_line.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -1,11 +1,11 @@
 // kvorum cluster status
 #include <fmt/format.h>
 
-#include "app/cluster/cluster_ops.h"
-#include "app/cluster/cluster_run.h"
-#include "app/status/health_query.h"
-#include "app/status/health_screen.h"
-#include "app/verbs.h"
+#include "app/common/admin/health_query.h"
+#include "app/common/admin/health_screen.h"
+#include "app/common/local_cluster/cluster_ops.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "app/common/verbs.h"
 #include "front/health_json.h"
 
 namespace kvorum::app {

@@ -7,9 +7,9 @@
 #include <fstream>
 #include <string>
 
-#include "app/cluster/cluster_dir.h"
-#include "app/cluster/cluster_run.h"
-#include "app/cluster/process.h"
+#include "app/common/local_cluster/cluster_dir.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "app/common/local_cluster/process.h"
 
 namespace kvorum::app {
 namespace {

@@ -10,13 +10,13 @@
 #include <string>
 #include <utility>
 
+#include "app/common/stage/process_stage.h"
+#include "app/common/stage/run_folder.h"
+#include "app/common/verbs.h"
 #include "app/demo/demo_scenarios.h"
 #include "app/demo/demos.h"
 #include "app/demo/narrator.h"
 #include "app/demo/shell_demo.h"
-#include "app/run/process_stage.h"
-#include "app/run/run_folder.h"
-#include "app/verbs.h"
 #include "lab/analysis/expect.h"
 #include "lab/runner/play.h"
 #include "lab/scenario/variant.h"

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "app/common/verbs.h"
 #include "app/demo/demos.h"
-#include "app/verbs.h"
 #include "text/table.h"
 
 namespace kvorum::app {

@@ -12,7 +12,7 @@
 #include <thread>
 #include <utility>
 
-#include "app/cli/cli_session.h"
+#include "app/common/shell/cli_session.h"
 #include "app/demo/narrator.h"
 
 namespace kvorum::app {

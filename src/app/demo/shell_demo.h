@@ -1,8 +1,8 @@
 // Runs the steps of a demonstration in shells, as a person would type them.
 #pragma once
 
+#include "app/common/stage/process_stage.h"
 #include "app/demo/demos.h"
-#include "app/run/process_stage.h"
 
 namespace kvorum::app {
 

@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "app/backup/output_file.h"
-#include "app/sync/key_counts.h"
-#include "app/sync/replica_link.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/output_file.h"
+#include "app/common/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "psync/key_counts.h"
+#include "psync/replica_link.h"
 #include "rdb/valkey_writer.h"
 #include "rdb/writer.h"
 

@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "app/cli/cli_words.h"
+#include "app/common/help/help_text.h"
+#include "app/common/shell/cli_words.h"
+#include "app/common/verbs.h"
 #include "app/help/completion.h"
-#include "app/help/help_text.h"
 #include "app/help/usage_errors.h"
-#include "app/verbs.h"
 
 namespace kvorum::app {
 namespace {

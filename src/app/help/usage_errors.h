@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "app/help/command.h"
+#include "app/common/help/command.h"
 
 namespace kvorum::app {
 

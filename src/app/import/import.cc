@@ -5,11 +5,11 @@
 #include <cstdlib>
 #include <optional>
 
-#include "app/address_flags.h"
+#include "app/common/address_flags.h"
+#include "app/common/memory_guard.h"
+#include "app/common/verbs.h"
 #include "app/import/import_flags.h"
 #include "app/import/job.h"
-#include "app/memory_guard.h"
-#include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
 

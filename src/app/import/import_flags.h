@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "app/import/job_options.h"
+#include "app/common/address_flags.h"
+#include "importer/job_options.h"
 
 namespace kvorum::app {
 

@@ -7,19 +7,19 @@
 #include <cstdio>
 #include <utility>
 
-#include "app/import/aof_reader.h"
-#include "app/import/backup_file.h"
-#include "app/import/determinism.h"
-#include "app/import/loader.h"
-#include "app/import/lost_settings.h"
-#include "app/import/repair.h"
-#include "app/import/restore_plan.h"
-#include "app/import/source_files.h"
-#include "app/import/verifier.h"
-#include "app/import/write_filter.h"
-#include "app/verbs.h"
+#include "app/common/verbs.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "importer/replay/determinism.h"
+#include "importer/replay/write_filter.h"
+#include "importer/restore_plan.h"
+#include "importer/source/aof_reader.h"
+#include "importer/source/backup_file.h"
+#include "importer/source/lost_settings.h"
+#include "importer/source/source_files.h"
+#include "importer/target/loader.h"
+#include "importer/target/repair.h"
+#include "importer/target/verifier.h"
 #include "text/counts.h"
 
 namespace kvorum::app::importer {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "app/import/follower.h"
-#include "app/import/job_options.h"
-#include "app/import/selection.h"
-#include "app/import/user_import.h"
+#include "importer/job_options.h"
+#include "importer/replay/follower.h"
+#include "importer/selection.h"
+#include "importer/target/user_import.h"
 
 namespace kvorum::app::importer {
 

@@ -6,14 +6,14 @@
 #include <map>
 #include <memory>
 
-#include "app/config.h"
-#include "app/draw.h"
-#include "app/endpoint.h"
-#include "app/files.h"
-#include "app/init/certificates.h"
-#include "app/init/password.h"
-#include "app/verbs.h"
+#include "app/common/config/certificates.h"
+#include "app/common/config/config.h"
+#include "app/common/config/password.h"
+#include "app/common/draw.h"
+#include "app/common/files.h"
+#include "app/common/verbs.h"
 #include "base/address.h"
+#include "client/endpoint.h"
 
 namespace kvorum::app {
 namespace {

@@ -8,10 +8,10 @@
 #include <set>
 #include <thread>
 
-#include "app/members/admin.h"
-#include "app/unit_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/unit_flags.h"
 #include "model/error_markers.h"
-#include "node/cluster/forming.h"
+#include "node/base/cluster/forming.h"
 
 namespace kvorum::app {
 namespace {

@@ -1,8 +1,8 @@
 // kvorum members can-stop
 #pragma once
 
-#include "app/address_flags.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "app/status/health_query.h"
-#include "app/status/health_screen.h"
-#include "app/verbs.h"
+#include "app/common/admin/health_query.h"
+#include "app/common/admin/health_screen.h"
+#include "app/common/verbs.h"
 #include "front/health_json.h"
 #include "text/counts.h"
 #include "text/table.h"

@@ -1,7 +1,7 @@
 // The output of `kvorum members`.
 #pragma once
 
-#include "app/members/admin.h"
+#include "app/common/admin/admin.h"
 
 namespace kvorum::app {
 

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "app/verbs.h"
+#include "app/common/verbs.h"
 #include "base/shown_text.h"
-#include "model/status/decode.h"
-#include "node/cluster/forming.h"
+#include "health/decode.h"
+#include "node/base/cluster/forming.h"
 
 namespace kvorum::app {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <thread>
 
-#include "app/members/admin.h"
+#include "app/common/admin/admin.h"
 
 namespace kvorum::app {
 

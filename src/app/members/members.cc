@@ -7,13 +7,13 @@
 #include <memory>
 #include <thread>
 
-#include "app/address_flags.h"
-#include "app/members/admin.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 #include "app/members/can_stop.h"
 #include "app/members/member_listing.h"
 #include "app/members/member_wait.h"
-#include "app/unit_flags.h"
-#include "app/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -1,4 +1,4 @@
-// kvorum recover (node/members/recovery.h has the nodes' part)
+// kvorum recover (node/control/members/recovery.h has the nodes' part)
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,21 +9,21 @@
 #include <memory>
 #include <thread>
 
-#include "app/address_flags.h"
-#include "app/cli/shell_line.h"
-#include "app/cluster/cluster_run.h"
-#include "app/draw.h"
-#include "app/init/password.h"
-#include "app/members/admin.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/password.h"
+#include "app/common/draw.h"
+#include "app/common/host/data_directory.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "app/common/shell/shell_line.h"
+#include "app/common/verbs.h"
 #include "app/members/recovery_report.h"
-#include "app/server/data_directory.h"
-#include "app/verbs.h"
 #include "base/shown_text.h"
 #include "client/connection.h"
 #include "client/error_reply.h"
 #include "model/error_markers.h"
-#include "node/auth/password_reset.h"
-#include "node/cluster/forming.h"
+#include "node/base/auth/password_reset.h"
+#include "node/base/cluster/forming.h"
 
 namespace kvorum::app {
 namespace {

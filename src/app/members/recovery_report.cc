@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "base/shown_text.h"
-#include "model/meta.h"
-#include "model/partitions.h"
-#include "node/cluster/forming.h"
-#include "node/members/member_plan.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
+#include "node/base/cluster/forming.h"
+#include "node/control/members/member_plan.h"
 #include "text/table.h"
 
 namespace kvorum::app {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "node/members/replica_choice.h"
+#include "node/control/members/replica_choice.h"
 
 namespace kvorum::app {
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "app/cluster/process.h"
-#include "app/verbs.h"
+#include "app/common/local_cluster/process.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -11,17 +11,17 @@
 #include <thread>
 #include <vector>
 
-#include "app/address_flags.h"
-#include "app/cluster/process.h"
-#include "app/config.h"
-#include "app/endpoint.h"
-#include "app/members/admin.h"
-#include "app/unit_flags.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/config.h"
+#include "app/common/local_cluster/process.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 #include "base/address.h"
 #include "base/parse.h"
 #include "client/connection.h"
-#include "model/status/decode.h"
+#include "client/endpoint.h"
+#include "health/decode.h"
 
 namespace kvorum::app {
 namespace {

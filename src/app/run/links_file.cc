@@ -3,8 +3,8 @@
 
 #include <chrono>
 
-#include "app/cluster/cluster_links.h"
-#include "app/files.h"
+#include "app/common/files.h"
+#include "app/common/local_cluster/cluster_links.h"
 #include "lab/scenario/form.h"
 
 namespace kvorum::app {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/shown_text.h"
+#include "model/cluster/meta.h"
 #include "model/command.h"
-#include "model/meta.h"
 #include "store/store.h"
 
 namespace kvorum::app {

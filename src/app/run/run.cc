@@ -7,13 +7,13 @@
 #include <string>
 #include <utility>
 
-#include "app/endpoint.h"
-#include "app/files.h"
-#include "app/memory_guard.h"
+#include "app/common/files.h"
+#include "app/common/memory_guard.h"
+#include "app/common/verbs.h"
 #include "app/run/run_play.h"
 #include "app/run/target_stage.h"
-#include "app/verbs.h"
 #include "base/shown_text.h"
+#include "client/endpoint.h"
 #include "lab/comparison/side_by_side.h"
 #include "lab/scenario/variant.h"
 

@@ -8,13 +8,14 @@
 #include <string>
 #include <vector>
 
-#include "app/files.h"
-#include "app/run/process_stage.h"
-#include "app/run/run_folder.h"
+#include "app/common/files.h"
+#include "app/common/stage/process_stage.h"
+#include "app/common/stage/run_folder.h"
+#include "app/common/verbs.h"
 #include "app/run/run_json.h"
-#include "app/verbs.h"
 #include "base/shown_text.h"
 #include "client/client.h"
+#include "health/decode.h"
 #include "lab/analysis/expect.h"
 #include "lab/applications/application.h"
 #include "lab/comparison/comparison.h"
@@ -23,7 +24,6 @@
 #include "lab/runner/sim_play.h"
 #include "lab/scenario/form.h"
 #include "lab/scenario/variant.h"
-#include "model/status/decode.h"
 #include "text/status_line.h"
 
 namespace kvorum::app {

@@ -7,8 +7,8 @@
 #include <memory>
 #include <utility>
 
-#include "app/unit_flags.h"
-#include "app/verbs.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

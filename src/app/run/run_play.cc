@@ -9,15 +9,15 @@
 #include <random>
 #include <utility>
 
-#include "app/endpoint.h"
-#include "app/files.h"
-#include "app/kept_inputs.h"
+#include "app/common/files.h"
+#include "app/common/host/udp_feed.h"
+#include "app/common/kept_inputs.h"
+#include "app/common/verbs.h"
 #include "app/run/order_log.h"
 #include "app/run/run_compare.h"
 #include "app/run/run_json.h"
-#include "app/server/udp_feed.h"
-#include "app/verbs.h"
 #include "base/shown_text.h"
+#include "client/endpoint.h"
 #include "lab/report/run_logs.h"
 #include "lab/runner/client_sessions.h"
 #include "lab/runner/play.h"

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "app/run/process_stage.h"
+#include "app/common/stage/process_stage.h"
+#include "app/common/stage/run_folder.h"
 #include "app/run/run_flags.h"
-#include "app/run/run_folder.h"
 #include "app/run/target_stage.h"
 #include "base/time.h"
 #include "lab/analysis/expect.h"

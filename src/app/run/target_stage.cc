@@ -8,11 +8,11 @@
 #include <thread>
 #include <utility>
 
-#include "app/cluster/cluster_run.h"
-#include "app/endpoint.h"
+#include "app/common/local_cluster/cluster_run.h"
+#include "client/endpoint.h"
+#include "health/decode.h"
 #include "lab/applications/application.h"
 #include "lab/runner/play.h"
-#include "model/status/decode.h"
 
 namespace kvorum::app {
 namespace {

@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <optional>
 
-#include "app/endpoint.h"
 #include "base/address.h"
 #include "base/parse.h"
 #include "base/words.h"
+#include "client/endpoint.h"
 
 namespace kvorum::app {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "app/config.h"
+#include "app/common/config/config.h"
 #include "base/error.h"
-#include "model/members.h"
+#include "model/cluster/members.h"
 
 namespace kvorum::app {
 

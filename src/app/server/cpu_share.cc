@@ -7,7 +7,7 @@
 #include <fstream>
 #include <thread>
 
-#include "app/server/cgroup.h"
+#include "app/common/host/cgroup.h"
 
 namespace kvorum::app {
 namespace {

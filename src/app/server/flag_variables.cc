@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "app/config.h"
-#include "app/verbs.h"
+#include "app/common/config/config.h"
+#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {

@@ -1,7 +1,7 @@
 // Environment variables for the flags of `kvorum server`.
 #pragma once
 
-#include "app/environment.h"
+#include "app/common/config/environment.h"
 
 namespace CLI {
 class App;

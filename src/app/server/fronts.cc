@@ -8,11 +8,11 @@
 #include <chrono>
 #include <memory>
 
-#include "app/cluster/process.h"
-#include "app/discovery_ports.h"
-#include "app/server/date_field.h"
+#include "app/common/config/discovery_ports.h"
+#include "app/common/host/date_field.h"
+#include "app/common/local_cluster/process.h"
+#include "app/common/version.h"
 #include "app/server/peer_list.h"
-#include "app/version.h"
 #include "base/address.h"
 #include "front/http_front.h"
 #include "front/http_origin.h"

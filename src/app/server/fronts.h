@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "app/config.h"
+#include "app/common/config/config.h"
 #include "app/server/announce.h"
-#include "model/members.h"
+#include "model/cluster/members.h"
 #include "net/server.h"
 
 namespace kvorum::app {

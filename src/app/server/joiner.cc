@@ -10,22 +10,22 @@
 #include <utility>
 
 #include "access/users.h"
-#include "app/endpoint.h"
-#include "app/files.h"
-#include "app/server/data_directory.h"
+#include "app/common/config/trust.h"
+#include "app/common/files.h"
+#include "app/common/host/data_directory.h"
 #include "app/server/peer_list.h"
-#include "app/trust.h"
 #include "base/address.h"
 #include "base/shown_text.h"
+#include "client/endpoint.h"
 #include "client/login.h"
-#include "model/status/decode.h"
+#include "health/decode.h"
 #include "net/listener.h"
-#include "net/prober.h"
-#include "node/auth/peer_passwords.h"
-#include "node/auth/protected_mode.h"
-#include "node/cluster/forming.h"
-#include "node/cluster/identity.h"
-#include "node/cluster/membership.h"
+#include "net/peers/prober.h"
+#include "node/base/auth/peer_passwords.h"
+#include "node/base/auth/protected_mode.h"
+#include "node/base/cluster/forming.h"
+#include "node/base/cluster/identity.h"
+#include "node/base/cluster/membership.h"
 
 namespace kvorum::app {
 namespace {

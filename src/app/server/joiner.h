@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "app/config.h"
-#include "app/members/admin.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/config.h"
 #include "app/server/protection.h"
 #include "store/store.h"
 

@@ -7,12 +7,12 @@
 #include <boost/asio/ip/udp.hpp>
 #include <tuple>
 
-#include "app/endpoint.h"
-#include "app/environment.h"
+#include "app/common/config/environment.h"
 #include "base/address.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "model/members.h"
+#include "client/endpoint.h"
+#include "model/cluster/members.h"
 #include "net/loop.h"
 
 namespace kvorum::app {

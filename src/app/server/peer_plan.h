@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "app/config.h"
-#include "app/members/admin.h"
+#include "app/common/admin/admin.h"
+#include "app/common/config/config.h"
 #include "app/server/peer_list.h"
 
 namespace kvorum::app {

@@ -10,20 +10,20 @@
 #include <thread>
 #include <utility>
 
-#include "app/discovery_ports.h"
-#include "app/draw.h"
-#include "app/files.h"
-#include "app/server/data_directory.h"
+#include "app/common/config/discovery_ports.h"
+#include "app/common/config/trust.h"
+#include "app/common/draw.h"
+#include "app/common/files.h"
+#include "app/common/host/data_directory.h"
+#include "app/common/host/waiting_server.h"
+#include "app/common/verbs.h"
 #include "app/server/peer_list.h"
 #include "app/server/peer_plan.h"
-#include "app/server/waiting_server.h"
-#include "app/trust.h"
-#include "app/verbs.h"
 #include "base/address.h"
 #include "base/shown_text.h"
-#include "node/auth/protected_mode.h"
-#include "node/cluster/identity.h"
-#include "node/cluster/membership.h"
+#include "node/base/auth/protected_mode.h"
+#include "node/base/cluster/identity.h"
+#include "node/base/cluster/membership.h"
 
 namespace kvorum::app {
 namespace {

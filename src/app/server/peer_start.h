@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
-#include "app/config.h"
+#include "app/common/config/config.h"
 #include "app/server/joiner.h"
 #include "app/server/peer_list.h"
-#include "model/members.h"
+#include "model/cluster/members.h"
 #include "store/store.h"
 
 namespace kvorum::app {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "node/options.h"
+#include "node/base/options.h"
 
 namespace kvorum::app {
 

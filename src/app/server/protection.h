@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "app/config.h"
-#include "node/options.h"
+#include "app/common/config/config.h"
+#include "node/base/options.h"
 
 namespace kvorum::app {
 

@@ -4,7 +4,7 @@
 
 #include <list>
 
-#include "app/config.h"
+#include "app/common/config/config.h"
 #include "app/server/server_flags.h"
 #include "base/error.h"
 #include "net/listener.h"

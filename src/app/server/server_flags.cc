@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "app/address_flags.h"
-#include "app/endpoint.h"
+#include "app/common/address_flags.h"
+#include "app/common/unit_flags.h"
 #include "app/server/cpu_share.h"
 #include "app/server/flag_variables.h"
-#include "app/unit_flags.h"
+#include "client/endpoint.h"
 
 namespace kvorum::app {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "app/config.h"
-#include "app/discovery_ports.h"
-#include "app/environment.h"
+#include "app/common/config/config.h"
+#include "app/common/config/discovery_ports.h"
+#include "app/common/config/environment.h"
 #include "app/server/announce.h"
 #include "app/server/joiner.h"
 #include "app/server/peer_start.h"

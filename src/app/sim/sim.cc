@@ -14,12 +14,12 @@
 #include <utility>
 #include <vector>
 
-#include "app/cli/shell_line.h"
-#include "app/files.h"
-#include "app/kept_inputs.h"
+#include "app/common/files.h"
+#include "app/common/kept_inputs.h"
+#include "app/common/shell/shell_line.h"
+#include "app/common/verbs.h"
 #include "app/sim/sim_flags.h"
 #include "app/sim/sim_report.h"
-#include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "lab/seeds/seed_run.h"

@@ -5,9 +5,9 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "app/help/help_text.h"
-#include "app/unit_flags.h"
-#include "app/verbs.h"
+#include "app/common/help/help_text.h"
+#include "app/common/unit_flags.h"
+#include "app/common/verbs.h"
 #include "sim/corner_table.h"
 #include "sim/engine/option_table.h"
 

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "app/cli/shell_line.h"
-#include "app/files.h"
+#include "app/common/files.h"
+#include "app/common/shell/shell_line.h"
 #include "base/shown_text.h"
 #include "check/report/report.h"
 

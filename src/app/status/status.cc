@@ -4,11 +4,11 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "app/address_flags.h"
-#include "app/members/admin.h"
-#include "app/status/health_query.h"
-#include "app/status/health_screen.h"
-#include "app/verbs.h"
+#include "app/common/address_flags.h"
+#include "app/common/admin/admin.h"
+#include "app/common/admin/health_query.h"
+#include "app/common/admin/health_screen.h"
+#include "app/common/verbs.h"
 #include "front/health_json.h"
 
 namespace kvorum::app {

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "check/initial.h"
+#include "check/input/load.h"
 #include "check/isolation/test_store.h"
 #include "check/judge.h"
-#include "check/load/load.h"
 #include "check/report/report.h"
 #include "check/test_history.h"
 

@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "base/units.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check::positions {
 namespace {

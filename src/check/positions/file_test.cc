@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "check/load/parts.h"
+#include "check/input/parts.h"
 #include "check/positions/report.h"
 
 namespace kvorum::check::positions {

@@ -22,7 +22,7 @@
 #include "check/positions/names.h"
 #include "check/positions/prefix_table.h"
 #include "model/audit_record.h"
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum::check::positions {
 

@@ -2,11 +2,11 @@
 #include <fmt/format.h>
 
 #include "base/utf8.h"
-#include "check/load/parts.h"
+#include "check/input/parts.h"
 #include "check/positions/fields.h"
 #include "check/positions/file.h"
 #include "check/positions/json.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check::positions {
 namespace {

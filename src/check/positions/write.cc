@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "check/load/parts.h"
+#include "check/input/parts.h"
 #include "check/positions/file.h"
 #include "check/positions/json.h"
 

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "check/shrink.h"
-#include "model/keyspace.h"
-#include "model/level_table.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::check {
 namespace quorum {

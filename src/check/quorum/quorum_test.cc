@@ -8,11 +8,11 @@
 #include <numeric>
 
 #include "base/prng.h"
+#include "check/input/load.h"
 #include "check/judge.h"
-#include "check/load/load.h"
 #include "check/test_history.h"
 #include "check/test_weak.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check::quorum_test {
 namespace {

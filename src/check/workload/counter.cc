@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "check/workload/invariants.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check::workload {
 namespace {

@@ -1,10 +1,10 @@
 // Histories of keyspaces with conflict=merge.
 #include <gtest/gtest.h>
 
+#include "check/input/load.h"
 #include "check/judge.h"
-#include "check/load/load.h"
 #include "check/test_history.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::check::merge_test {
 namespace {

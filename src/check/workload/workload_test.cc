@@ -11,8 +11,8 @@
 #include <set>
 
 #include "base/prng.h"
+#include "check/input/load.h"
 #include "check/judge.h"
-#include "check/load/load.h"
 
 namespace kvorum::check::workload_test {
 namespace {

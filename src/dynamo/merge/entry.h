@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "dynamo/merge/amount.h"
 #include "dynamo/merge/end_time.h"
-#include "dynamo/version.h"
+#include "dynamo/records/version.h"
 #include "model/dot.h"
 
 namespace kvorum::dynamo {

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "dynamo/reads.h"
+#include "dynamo/requests/reads.h"
 
 namespace kvorum::dynamo {
 namespace {

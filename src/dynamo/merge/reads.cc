@@ -1,6 +1,6 @@
 // Reads with conflict=merge. The coordinator merges each answer into its own record and runs the
 // command on that, so a read transfers only what the replicas lack. Answers keep just a context.
-#include "dynamo/reads.h"
+#include "dynamo/requests/reads.h"
 
 #include <algorithm>
 #include <memory>

@@ -25,7 +25,7 @@
 #include "dynamo/merge/entry.h"
 #include "dynamo/merge/expiry.h"
 #include "dynamo/merge/lifetimes.h"
-#include "dynamo/version.h"
+#include "dynamo/records/version.h"
 
 namespace kvorum::dynamo {
 

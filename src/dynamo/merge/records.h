@@ -12,7 +12,7 @@
 #include "dynamo/merge/patch.h"
 #include "dynamo/merge/record.h"
 #include "dynamo/merge/views.h"
-#include "dynamo/record_kind.h"
+#include "dynamo/records/record_kind.h"
 
 namespace kvorum::dynamo {
 

@@ -7,10 +7,10 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/short_bytes.h"
+#include "kv/base/glob.h"
+#include "kv/base/number.h"
 #include "kv/commands/execute.h"
-#include "kv/glob.h"
 #include "kv/legacy/rules.h"
-#include "kv/number.h"
 
 namespace kvorum::kv {
 namespace {

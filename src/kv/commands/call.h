@@ -7,9 +7,9 @@
 
 #include "base/prng.h"
 #include "base/work_containers.h"
+#include "kv/commands/memory_limit.h"
 #include "kv/commands/name_map.h"
-#include "kv/memory_limit.h"
-#include "kv/scripts.h"
+#include "kv/commands/scripts.h"
 #include "kv/storage/packed.h"
 #include "kv/storage/table.h"
 #include "model/calls.h"
@@ -148,7 +148,8 @@ void remove_named(const CallStep& step, Type type);
 // The places that a LRANGE or ZRANGE names, of so many.
 Span span_of(std::int64_t start, std::int64_t stop, std::size_t size);
 
-// Reserves memory for a reply with these elements (kv/memory_limit.h). False: that was answered.
+// Reserves memory for a reply with these elements (kv/commands/memory_limit.h). False: that was
+// answered.
 bool reserve_reply(const CallStep& step, const std::vector<Element>& elements, bool with_values);
 // The same for popping up to `count` elements from the front or the back.
 bool reserve_pop(const CallStep& step, const Elements& elements, bool front, std::size_t count);

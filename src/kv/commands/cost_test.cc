@@ -4,9 +4,9 @@
 
 #include "base/fiber.h"
 #include "base/prng.h"
+#include "kv/machine/test_log.h"
 #include "kv/storage/string_value.h"
 #include "kv/storage/undo.h"
-#include "kv/test_log.h"
 #include "model/calls.h"
 #include "store/mem.h"
 

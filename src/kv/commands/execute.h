@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "base/time.h"
+#include "kv/base/number.h"
+#include "kv/commands/lookups.h"
 #include "kv/commands/row_read.h"
-#include "kv/lookups.h"
-#include "kv/number.h"
-#include "kv/scripts.h"
+#include "kv/commands/scripts.h"
 #include "kv/storage/table.h"
 #include "kv/types/descriptor.h"
 #include "model/command.h"

@@ -1,10 +1,10 @@
 // Commands on keys whose values are of any type.
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "kv/base/number.h"
 #include "kv/commands/call.h"
+#include "kv/commands/nominal_size.h"
 #include "kv/legacy/rules.h"
-#include "kv/nominal_size.h"
-#include "kv/number.h"
 #include "kv/storage/string_value.h"
 #include "kv/types/descriptor.h"
 

@@ -1,6 +1,7 @@
-// Pub/sub in transactions and scripts. Elsewhere these commands bypass the log (node/pubsub/).
+// Pub/sub in transactions and scripts. Elsewhere these commands bypass the log
+// (node/features/pubsub/).
+#include "kv/base/subscribers.h"
 #include "kv/commands/call.h"
-#include "kv/subscribers.h"
 
 namespace kvorum::kv {
 namespace {

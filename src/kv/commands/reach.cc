@@ -3,10 +3,10 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "kv/base/number.h"
 #include "kv/commands/execute.h"
-#include "kv/commands/stream_call.h"
-#include "kv/commands/stream_wait.h"
-#include "kv/number.h"
+#include "kv/commands/streams/stream_call.h"
+#include "kv/commands/streams/stream_wait.h"
 #include "kv/storage/stream.h"
 #include "model/calls.h"
 #include "model/keys.h"

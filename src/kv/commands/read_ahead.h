@@ -1,4 +1,5 @@
-// Limits the cold chunks that a search with an early exit requests in one trial (kv/trial.cc).
+// Limits the cold chunks that a search with an early exit requests in one trial
+// (kv/machine/trial.cc).
 //
 // A trial finds no match in cold chunks, so it would request the whole collection. Stopping at the
 // first cold chunk would take one trial per chunk. Instead, each trial goes about four times as far

@@ -1,7 +1,7 @@
 #include <gmock/gmock.h>
 
 #include "kv/commands/execute.h"
-#include "kv/test_log.h"
+#include "kv/machine/test_log.h"
 
 namespace kvorum::kv::reads_test {
 namespace {

@@ -1,7 +1,7 @@
 // What Redis 8 and Valkey 9 added to strings, hashes and sorted sets. Streams have their own tests.
 #include <gtest/gtest.h>
 
-#include "kv/test_log.h"
+#include "kv/machine/test_log.h"
 
 namespace kvorum::kv::redis8_test {
 

@@ -4,11 +4,11 @@
 #include <charconv>
 
 #include "base/work_containers.h"
+#include "kv/base/glob.h"
 #include "kv/commands/execute.h"
-#include "kv/glob.h"
-#include "kv/memory_limit.h"
+#include "kv/commands/memory_limit.h"
 #include "kv/storage/packed.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 #include "model/slot_filter.h"
 
 namespace kvorum::kv {

@@ -7,8 +7,8 @@
 
 #include "base/checksum.h"
 #include "base/prng.h"
-#include "kv/glob.h"
-#include "kv/test_log.h"
+#include "kv/base/glob.h"
+#include "kv/machine/test_log.h"
 
 namespace kvorum::kv::scan_test {
 namespace {

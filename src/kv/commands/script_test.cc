@@ -5,7 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
-#include "kv/test_log.h"
+#include "kv/machine/test_log.h"
 #include "model/calls.h"
 #include "model/keys.h"
 

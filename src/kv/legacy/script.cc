@@ -1,5 +1,5 @@
 // Scripts in entries of cluster version 5 and below, which every replica runs when it applies them.
-// Their results may never change. Newer ones are evaluated (kv/evaluation/).
+// Their results may never change. Newer ones are evaluated (kv/machine/evaluation/).
 #include "script/legacy/script.h"
 
 #include <algorithm>
@@ -9,15 +9,15 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/sha1.h"
+#include "kv/base/kept_reply.h"
+#include "kv/base/number.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
-#include "kv/commands/string_match.h"
-#include "kv/feed.h"
-#include "kv/kept_reply.h"
+#include "kv/commands/scripts.h"
+#include "kv/commands/streams/feed.h"
+#include "kv/commands/strings/string_match.h"
 #include "kv/legacy/version5.h"
-#include "kv/number.h"
-#include "kv/scripts.h"
-#include "kv/state.h"
+#include "kv/machine/state.h"
 #include "kv/storage/undo.h"
 #include "model/keys.h"
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/shown_text.h"
+#include "kv/machine/stored_digest.h"
 #include "kv/storage/feed_state.h"
-#include "kv/storage/stored_digest.h"
 #include "kv/storage/stored_row.h"
 #include "kv/storage/stream.h"
 #include "kv/types/descriptor.h"

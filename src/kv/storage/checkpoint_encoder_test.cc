@@ -2,7 +2,7 @@
 // same with random commands.
 #include <gtest/gtest.h>
 
-#include "kv/test_log.h"
+#include "kv/machine/test_log.h"
 
 namespace kvorum::kv::checkpoint_encoder_test {
 namespace {

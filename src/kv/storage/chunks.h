@@ -21,8 +21,8 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "base/work_containers.h"
-#include "kv/storage/cold_row.h"
 #include "kv/storage/chunk_index.h"
+#include "kv/storage/cold_row.h"
 #include "kv/storage/fork_index.h"
 #include "kv/storage/packed.h"
 
@@ -47,7 +47,7 @@ struct ChunkRoom {
   }
 };
 
-// Of the row that holds a chunk (kv/storage/durable.cc).
+// Of the row that holds a chunk (kv/machine/durable.cc).
 constexpr char kChunkType = 'e';
 // Of a chunk's record in the store. Empty if the record is empty or its type is unknown.
 inline std::optional<Type> type_of_chunk(ByteView stored) {

@@ -5,8 +5,8 @@
 #include <tuple>
 
 #include "base/prng.h"
+#include "kv/machine/test_log.h"
 #include "kv/storage/table.h"
-#include "kv/test_log.h"
 #include "model/calls.h"
 
 namespace kvorum::kv {

@@ -1,8 +1,8 @@
 #include "kv/storage/deletions.h"
 
+#include "kv/machine/test_log.h"
 #include "kv/storage/table.h"
 #include "kv/storage/undo.h"
-#include "kv/test_log.h"
 #include "model/transaction.h"
 
 namespace kvorum::kv::deletions_test {

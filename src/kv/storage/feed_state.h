@@ -1,5 +1,5 @@
-// What a table knows of its change feed (kv/feed.h): the stored record, and the keys that the
-// running command has touched.
+// What a table knows of its change feed (kv/commands/streams/feed.h): the stored record, and the
+// keys that the running command has touched.
 #pragma once
 
 #include <cstddef>

@@ -8,8 +8,8 @@
 #include <tuple>
 
 #include "base/prng.h"
+#include "kv/machine/test_log.h"
 #include "kv/storage/chunks.h"
-#include "kv/test_log.h"
 #include "model/calls.h"
 
 namespace kvorum::kv::large_test {

@@ -4,7 +4,7 @@
 #include "base/codec.h"
 #include "base/short_bytes.h"
 #include "base/work_containers.h"
-#include "kv/number.h"
+#include "kv/base/number.h"
 #include "kv/storage/large.h"
 
 namespace kvorum::kv {

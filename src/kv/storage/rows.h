@@ -19,7 +19,7 @@
 #include "base/checksum.h"
 #include "base/ids.h"
 #include "base/prefetch.h"
-#include "kv/types/type.h"
+#include "kv/base/type.h"
 #include "model/entry.h"
 
 namespace kvorum::kv {

@@ -5,7 +5,7 @@
 
 #include "base/big_endian.h"
 #include "base/work.h"
-#include "kv/count_ones.h"
+#include "kv/base/count_ones.h"
 
 namespace kvorum::kv {
 namespace {

@@ -1,4 +1,4 @@
-// A key's record in the store. kv/storage/durable.cc describes the layout.
+// A key's record in the store. kv/machine/durable.cc describes the layout.
 #pragma once
 
 #include <cstddef>

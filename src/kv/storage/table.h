@@ -15,7 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/time.h"
-#include "kv/key_listener.h"
+#include "kv/base/key_listener.h"
 #include "kv/storage/deadlines.h"
 #include "kv/storage/deletions.h"
 #include "kv/storage/expiring_hashes.h"
@@ -174,7 +174,7 @@ class Table {
   std::size_t awaiting_free() const;
   std::uint64_t lazily_freed() const { return lazily_freed_; }
 
-  // Of the running command; null if it has no limit (kv/memory_limit.h).
+  // Of the running command; null if it has no limit (kv/commands/memory_limit.h).
   MemoryScope*& memory_scope() const { return memory_scope_; }
   MemoryObserver*& memory_observer() const { return memory_observer_; }
 
@@ -187,7 +187,7 @@ class Table {
   Deletions& deletions() { return deletions_; }
   const Deletions& deletions() const { return deletions_; }
 
-  // Null if it has no change feed (kv/feed.h). drop() removes it.
+  // Null if it has no change feed (kv/commands/streams/feed.h). drop() removes it.
   const std::shared_ptr<const Feed>& feed() const { return feed_; }
   void set_feed(std::shared_ptr<const Feed> feed) { feed_ = std::move(feed); }
   bool is_feed(ByteView key) const { return feed_ != nullptr && feed_->key == key; }

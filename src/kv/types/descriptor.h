@@ -6,15 +6,15 @@
 #include <optional>
 #include <variant>
 
+#include "kv/base/type.h"
 #include "kv/storage/table.h"
-#include "kv/types/type.h"
 #include "model/reply.h"
 #include "rdb/format.h"
 #include "rdb/value_reader.h"
 
 namespace kvorum::kv {
 
-// What a value in chunks adds to its nominal size (kv/nominal_size.h).
+// What a value in chunks adds to its nominal size (kv/commands/nominal_size.h).
 struct NominalBytes {
   std::size_t elements = 0;
   std::size_t metadata = 0;
@@ -68,7 +68,7 @@ struct TypeDescriptor {
 };
 
 #define KVORUM_TYPE(name, number, layout, descriptor) extern const TypeDescriptor descriptor;
-#include "kv/types/types.def"
+#include "kv/base/types.def"
 #undef KVORUM_TYPE
 
 // The type must be registered. Check numbers from outside with type_from_number().
@@ -77,7 +77,7 @@ inline const TypeDescriptor& descriptor_of(Type type) {
 #define KVORUM_TYPE(name, number, layout, descriptor) \
   case Type::name:                                    \
     return descriptor;
-#include "kv/types/types.def"
+#include "kv/base/types.def"
 #undef KVORUM_TYPE
   }
   CHECK(false, "a value has the unknown type {}", static_cast<unsigned>(type));

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "base/work_containers.h"
-#include "kv/types/stream_view.h"
 #include "kv/types/common.h"
+#include "kv/types/stream_view.h"
 #include "rdb/stream_writer.h"
 #include "rdb/writer.h"
 

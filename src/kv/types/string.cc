@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/work_containers.h"
-#include "kv/number.h"
+#include "kv/base/number.h"
 #include "kv/storage/string_value.h"
 #include "kv/types/common.h"
 #include "rdb/writer.h"

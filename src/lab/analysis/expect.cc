@@ -9,7 +9,7 @@
 #include "lab/applications/application.h"
 #include "lab/runner/client_sessions.h"
 #include "lab/runner/requests.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 #include "trace/describe.h"
 
 namespace kvorum::lab {

@@ -11,7 +11,7 @@
 
 #include "base/prng.h"
 #include "lab/scenario/scenario.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::lab {
 

@@ -10,7 +10,7 @@
 #include "lab/runner/requests.h"
 #include "lab/scenario/scenario_words.h"
 #include "lab/scenario/variant.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -15,7 +15,7 @@
 #include "lab/analysis/latency.h"
 #include "lab/applications/invariant.h"
 #include "lab/comparison/side_by_side.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::lab {
 

@@ -8,7 +8,7 @@
 
 #include "lab/applications/application.h"
 #include "lab/runner/requests.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab {
 

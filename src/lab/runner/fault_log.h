@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "lab/runner/run_record.h"
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 
 namespace kvorum::lab {
 

@@ -6,7 +6,7 @@
 
 #include "check/quorum/quorum.h"
 #include "lab/scenario/form.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab {
 namespace {

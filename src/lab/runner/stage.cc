@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "health/decode.h"
 #include "lab/scenario/scenario_words.h"
-#include "model/status/decode.h"
 
 namespace kvorum::lab {
 

@@ -10,7 +10,7 @@
 #include "client/client.h"
 #include "lab/runner/dialect.h"
 #include "lab/scenario/scenario.h"
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 #include "trace/event.h"
 #include "wire/reply_parser.h"
 

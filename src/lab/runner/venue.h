@@ -10,7 +10,7 @@
 #include "base/time.h"
 #include "lab/runner/recorder.h"
 #include "lab/scenario/scenario.h"
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::lab {

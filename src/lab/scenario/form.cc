@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lab/runner/play.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 #include "model/main_words.h"
 
 namespace kvorum::lab {

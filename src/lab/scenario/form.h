@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "lab/scenario/scenario.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::lab {
 

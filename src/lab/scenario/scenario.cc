@@ -6,9 +6,9 @@
 
 #include "lab/scenario/scenario_parts.h"
 #include "lab/scenario/scenario_words.h"
-#include "model/keyspace.h"
-#include "model/level_table.h"
-#include "model/members.h"
+#include "model/cluster/members.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab {
 namespace {

@@ -14,9 +14,9 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "check/verdict.h"
+#include "model/cluster/node_zones.h"
 #include "model/history.h"
-#include "model/level.h"
-#include "model/node_zones.h"
+#include "model/levels/level.h"
 
 namespace kvorum::lab {
 

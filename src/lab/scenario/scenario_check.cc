@@ -4,7 +4,7 @@
 #include <variant>
 
 #include "lab/scenario/scenario_parts.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab {
 namespace {

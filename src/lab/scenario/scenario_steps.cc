@@ -5,7 +5,7 @@
 
 #include "lab/scenario/scenario_parts.h"
 #include "lab/scenario/scenario_words.h"
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 
 namespace kvorum::lab {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "lab/runner/requests.h"
 #include "lab/scenario/form.h"
-#include "model/level_table.h"
+#include "model/levels/level_table.h"
 
 namespace kvorum::lab::variant_test {
 namespace {

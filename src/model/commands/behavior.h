@@ -28,8 +28,9 @@ enum class Reach : std::uint8_t {
   kOneScanPage,
 };
 
-// The memory that a command needs, as far as the sizes of its keys show it (kv/memory_estimate.cc).
-// An opcode with anything but kNone also waits for its cold values (kv::needs_values()).
+// The memory that a command needs, as far as the sizes of its keys show it
+// (kv/commands/memory_estimate.cc). An opcode with anything but kNone also waits for its cold
+// values (kv::needs_values()).
 enum class Memory : std::uint8_t {
   kNone,           // it reads no value
   kSmall,          // little, or the handler reserves it with reserve_memory()
@@ -57,7 +58,8 @@ enum class Memory : std::uint8_t {
   kBitOp,
 };
 
-// The most that a write adds to the stored data, for maxmemory (node/eviction/pending_writes.cc).
+// The most that a write adds to the stored data, for maxmemory
+// (node/features/eviction/pending_writes.cc).
 enum class Growth : std::uint8_t {
   kNone,
   kArguments,
@@ -74,7 +76,7 @@ enum class Growth : std::uint8_t {
 };
 
 // Whether a write frees disk space. Only those that do are accepted while the disk is nearly full
-// (node/resources/disk_budget.cc).
+// (node/base/resources/disk_budget.cc).
 enum class Frees : std::uint8_t {
   kNo,
   kYes,
@@ -82,8 +84,8 @@ enum class Frees : std::uint8_t {
   kIfDestroys,     // XGROUP DESTROY and DELCONSUMER
 };
 
-// What a keyspace with conflict=merge does with it (node/leaderless/merge_commands.cc). Options
-// such as NX can make any action depend on conditions=local.
+// What a keyspace with conflict=merge does with it (node/replication/leaderless/merge_commands.cc).
+// Options such as NX can make any action depend on conditions=local.
 enum class Merge : std::uint8_t {
   kRead,
   kSet,
@@ -122,10 +124,11 @@ enum class Names : std::uint8_t {
   kFields,   // key FIELDS count name ...
 };
 
-// What a write tells the advisor about its keys (node/advisor/sampler.cc).
+// What a write tells the advisor about its keys (node/features/advisor/sampler.cc).
 enum class Use : std::uint8_t { kPlain, kLock, kCounter };
 
-// The keyspace notifications of a write, for each key that it changed (kv/notifications.cc).
+// The keyspace notifications of a write, for each key that it changed
+// (kv/commands/notifications.cc).
 struct Events {
   enum class Kind : std::uint8_t {
     kNone,

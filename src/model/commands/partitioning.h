@@ -1,5 +1,5 @@
 // How a command is divided when its keys are in several partitions or on several nodes, and how
-// the replies of the parts are combined (node/session/combined_reply.h).
+// the replies of the parts are combined (node/base/session/combined_reply.h).
 #pragma once
 
 #include <cstdint>

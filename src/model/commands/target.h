@@ -1,4 +1,4 @@
-// What a command acts on, and so which databases its user needs (node/commands/database_rights.h).
+// What a command acts on, and so which databases its user needs (commands/database_rights.h).
 #pragma once
 
 #include <cstdint>

@@ -9,14 +9,14 @@
 #include <cstdint>
 
 #include "base/ascii.h"
-#include "node/cluster/value_limit.h"
-#include "node/cluster/version_gate.h"
-#include "node/commands/arguments.h"
-#include "node/commands/commands.h"
-#include "node/runtime.h"
-#include "node/session/request.h"
-#include "node/session/session.h"
-#include "node/version.h"
+#include "commands/arguments.h"
+#include "commands/commands.h"
+#include "node/base/cluster/value_limit.h"
+#include "node/base/cluster/version_gate.h"
+#include "node/base/runtime.h"
+#include "node/base/session/request.h"
+#include "node/base/session/session.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 

@@ -5,12 +5,12 @@
 #include <memory>
 #include <string>
 
-#include "kv/reply_meter.h"
+#include "commands/arguments.h"
+#include "commands/commands.h"
+#include "commands/subcommands.h"
+#include "kv/base/reply_meter.h"
 #include "model/reply.h"
-#include "node/commands/arguments.h"
-#include "node/commands/commands.h"
-#include "node/commands/subcommands.h"
-#include "node/session/session.h"
+#include "node/base/session/session.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,9 +1,9 @@
 // The commands that have no state of their own, such as PING, TIME and COMMAND.
 #pragma once
 
-#include "node/cluster/clock.h"
-#include "node/options.h"
-#include "node/session/handlers.h"
+#include "node/base/cluster/clock.h"
+#include "node/base/options.h"
+#include "node/base/session/handlers.h"
 
 namespace kvorum::node {
 

@@ -12,10 +12,10 @@
 #include "access/users.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "kv/number.h"
-#include "node/commands/commands.h"
+#include "commands/commands.h"
+#include "kv/base/number.h"
+#include "node/base/options.h"
 #include "node/dispatch/client_filter.h"
-#include "node/options.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,17 +1,17 @@
 // CLIENT and RESET.
 #pragma once
 
+#include "commands/arguments.h"
+#include "commands/permitted_databases.h"
 #include "model/reply.h"
-#include "node/admission/client_pause.h"
-#include "node/auth/logins.h"
-#include "node/auth/user_store.h"
-#include "node/cluster/keyspaces.h"
-#include "node/commands/arguments.h"
-#include "node/commands/permitted_databases.h"
-#include "node/runtime.h"
-#include "node/session/handlers.h"
-#include "node/session/session.h"
-#include "node/session/sessions.h"
+#include "node/base/auth/logins.h"
+#include "node/base/auth/user_store.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/runtime.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/session.h"
+#include "node/base/session/sessions.h"
+#include "node/features/admission/client_pause.h"
 
 namespace kvorum::node {
 

@@ -7,7 +7,7 @@
 #include "base/address.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "kv/number.h"
+#include "kv/base/number.h"
 
 namespace kvorum::node {
 namespace {

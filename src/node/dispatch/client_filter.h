@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "access/users.h"
-#include "node/commands/arguments.h"
-#include "node/session/session.h"
+#include "commands/arguments.h"
+#include "node/base/session/session.h"
 
 namespace kvorum::node {
 

@@ -4,13 +4,13 @@
 #include <cstdint>
 
 #include "base/ascii.h"
-#include "kv/rdb/limits.h"
-#include "kv/rdb/restore_flags.h"
+#include "kv/commands/dump/limits.h"
+#include "kv/commands/dump/restore_flags.h"
 #include "model/calls.h"
 #include "model/copy_options.h"
 #include "model/keys.h"
-#include "node/auth/script_caller.h"
-#include "node/version.h"
+#include "node/base/auth/script_caller.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,16 +1,16 @@
 // Builds the command that a client's arguments stand for, as the log will hold it.
 #pragma once
 
+#include "commands/arguments.h"
+#include "commands/commands.h"
 #include "model/command.h"
-#include "node/auth/authorizer.h"
-#include "node/cluster/keyspaces.h"
-#include "node/cluster/value_limit.h"
-#include "node/cluster/version_gate.h"
-#include "node/commands/arguments.h"
-#include "node/commands/commands.h"
-#include "node/runtime.h"
-#include "node/scripts/sharing.h"
-#include "node/session/session.h"
+#include "node/base/auth/authorizer.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/cluster/value_limit.h"
+#include "node/base/cluster/version_gate.h"
+#include "node/base/runtime.h"
+#include "node/base/session/session.h"
+#include "node/replication/scripts/sharing.h"
 
 namespace kvorum::node {
 

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/ascii.h"
-#include "node/cluster/report_sender.h"
-#include "node/commands/database_rights.h"
-#include "node/version.h"
+#include "commands/database_rights.h"
+#include "node/base/cluster/report_sender.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
-#include "model/peer_command.h"
-#include "node/cluster/module.h"
-#include "node/commands/arguments.h"
-#include "node/ordered/group_directory.h"
-#include "node/runtime.h"
-#include "node/session/session.h"
-#include "node/session/sessions.h"
+#include "commands/arguments.h"
+#include "model/cluster/peer_command.h"
+#include "node/base/cluster/module.h"
+#include "node/base/runtime.h"
+#include "node/base/session/session.h"
+#include "node/base/session/sessions.h"
+#include "node/replication/ordered/group_directory.h"
 
 namespace kvorum::node {
 

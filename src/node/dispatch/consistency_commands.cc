@@ -7,11 +7,11 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
-#include "model/keyspace.h"
-#include "model/level.h"
-#include "model/partitions.h"
-#include "node/commands/commands.h"
-#include "node/ordered/partition.h"
+#include "commands/commands.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/keyspaces/partitions.h"
+#include "model/levels/level.h"
+#include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

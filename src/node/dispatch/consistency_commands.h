@@ -1,17 +1,17 @@
 // The commands that choose or report consistency: KV.LEVEL, KV.SESSION, KV.RECEIPT, KV.WHERE.
 #pragma once
 
+#include "commands/arguments.h"
 #include "model/reply.h"
-#include "node/cluster/keyspaces.h"
-#include "node/cluster/membership.h"
-#include "node/commands/arguments.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/cluster/membership.h"
+#include "node/base/runtime.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/session.h"
 #include "node/dispatch/levels.h"
-#include "node/leaderless/session_tokens.h"
-#include "node/ordered/group_directory.h"
-#include "node/ordered/partitions.h"
-#include "node/runtime.h"
-#include "node/session/handlers.h"
-#include "node/session/session.h"
+#include "node/replication/leaderless/session_tokens.h"
+#include "node/replication/ordered/group_directory.h"
+#include "node/replication/ordered/partitions.h"
 
 namespace kvorum::node {
 

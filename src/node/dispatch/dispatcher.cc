@@ -6,11 +6,11 @@
 #include "access/cluster_rules.h"
 #include "base/ascii.h"
 #include "base/check.h"
-#include "node/commands/subcommands.h"
-#include "node/session/connection_state.h"
-#include "node/session/immediate.h"
-#include "node/session/transaction.h"
-#include "node/slots/slot_query.h"
+#include "commands/subcommands.h"
+#include "node/base/session/connection_state.h"
+#include "node/base/session/immediate.h"
+#include "node/base/session/transaction.h"
+#include "node/features/cluster_port/slot_query.h"
 
 namespace kvorum::node {
 namespace {

@@ -8,10 +8,10 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
+#include "commands/commands.h"
+#include "commands/subcommands.h"
 #include "model/feed.h"
-#include "node/commands/commands.h"
-#include "node/commands/subcommands.h"
-#include "node/version.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -3,14 +3,14 @@
 
 #include <cstdint>
 
+#include "commands/arguments.h"
 #include "model/command.h"
 #include "model/reply.h"
-#include "node/auth/authorizer.h"
-#include "node/cluster/keyspaces.h"
-#include "node/cluster/version_gate.h"
-#include "node/commands/arguments.h"
-#include "node/eviction/memory_limit.h"
-#include "node/session/session.h"
+#include "node/base/auth/authorizer.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/cluster/version_gate.h"
+#include "node/base/session/session.h"
+#include "node/features/eviction/memory_limit.h"
 
 namespace kvorum::node {
 

@@ -3,13 +3,13 @@
 #include <cstdint>
 
 #include "base/checksum.h"
-#include "kv/evaluation/effects.h"
-#include "kv/opcodes.h"
+#include "commands/arguments.h"
+#include "kv/commands/opcodes.h"
+#include "kv/machine/evaluation/effects.h"
 #include "model/keys.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 #include "model/slot_filter.h"
-#include "node/commands/arguments.h"
-#include "node/session/transaction.h"
+#include "node/base/session/transaction.h"
 
 namespace kvorum::node {
 

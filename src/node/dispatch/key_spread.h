@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "model/calls.h"
 #include "model/command.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::node {
 
@@ -23,9 +23,9 @@ inline bool covers_everything(Op op) {
 }
 
 // Such a script starts in the keyspace's first partition, which stops it if its first key is
-// elsewhere (kv/evaluation/redirect.h). A write follows that redirect only once it is committed, so
-// no resend can still run in the first partition. A transaction must not name or watch any key.
-// On the Cluster port, the script starts in the first partition of its master.
+// elsewhere (kv/machine/evaluation/redirect.h). A write follows that redirect only once it is
+// committed, so no resend can still run in the first partition. A transaction must not name or
+// watch any key. On the Cluster port, the script starts in the first partition of its master.
 bool is_keyless_script(const Command& command);
 
 }  // namespace kvorum::node

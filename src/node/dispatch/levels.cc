@@ -6,13 +6,13 @@
 #include <utility>
 #include <vector>
 
+#include "commands/arguments.h"
 #include "model/calls.h"
 #include "model/keys.h"
-#include "model/provided_level.h"
+#include "model/levels/provided_level.h"
 #include "model/transaction.h"
-#include "node/commands/arguments.h"
-#include "node/session/level_sources.h"
-#include "node/version.h"
+#include "node/base/session/level_sources.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -9,13 +9,13 @@
 #include <utility>
 
 #include "model/command.h"
-#include "model/keyspace.h"
-#include "model/level.h"
-#include "node/cluster/metadata.h"
-#include "node/leaderless/operation.h"
-#include "node/runtime.h"
-#include "node/session/request.h"
-#include "node/session/session.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level.h"
+#include "node/base/cluster/metadata.h"
+#include "node/base/runtime.h"
+#include "node/base/session/request.h"
+#include "node/base/session/session.h"
+#include "node/replication/leaderless/operation.h"
 
 namespace kvorum::node {
 

@@ -1,6 +1,6 @@
 #include "node/dispatch/metadata_wait.h"
 
-#include "node/ordered/partition.h"
+#include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -3,13 +3,13 @@
 // applied metadata is as new as its arrival.
 #pragma once
 
-#include "node/cluster/module.h"
-#include "node/commands/prefixes.h"
-#include "node/ordered/partitions.h"
-#include "node/runtime.h"
-#include "node/scripts/sharing.h"
-#include "node/session/command_gate.h"
-#include "node/session/session.h"
+#include "commands/prefixes.h"
+#include "node/base/cluster/module.h"
+#include "node/base/runtime.h"
+#include "node/base/session/command_gate.h"
+#include "node/base/session/session.h"
+#include "node/replication/ordered/partitions.h"
+#include "node/replication/scripts/sharing.h"
 
 namespace kvorum::node {
 
@@ -21,8 +21,9 @@ class MetadataWait {
 
   // For a command that the cluster version may rule out.
   RequestPtr for_version(const Session& session, Args args, Instant arrived);
-  // For any command on the Cluster port, which has to know a script's flags (scripts/no_cluster.h).
-  // A call of an unknown script also waits for the earlier commands of its connection.
+  // For any command on the Cluster port, which has to know a script's flags
+  // (node/replication/scripts/no_cluster.h). A call of an unknown script also waits for the earlier
+  // commands of its connection.
   RequestPtr for_script(const Session& session, const Invocation& call, Instant arrived);
 
  private:

@@ -1,11 +1,12 @@
 // Builds the parts of dispatch/.
 #pragma once
 
-#include "node/admission/admission.h"
-#include "node/advisor/sampler.h"
-#include "node/auth/module.h"
-#include "node/blocking/module.h"
-#include "node/cluster/module.h"
+#include "node/base/auth/module.h"
+#include "node/base/cluster/module.h"
+#include "node/base/runtime.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/pipeline.h"
+#include "node/base/session/sessions.h"
 #include "node/dispatch/client_commands.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/consistency_commands.h"
@@ -19,16 +20,15 @@
 #include "node/dispatch/replica_waits.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
-#include "node/forwarding/module.h"
-#include "node/leaderless/module.h"
-#include "node/ordered/module.h"
-#include "node/ordered/partitions.h"
-#include "node/pubsub/module.h"
-#include "node/query/module.h"
-#include "node/runtime.h"
-#include "node/session/handlers.h"
-#include "node/session/pipeline.h"
-#include "node/session/sessions.h"
+#include "node/features/admission/admission.h"
+#include "node/features/advisor/sampler.h"
+#include "node/features/blocking/module.h"
+#include "node/features/forwarding/module.h"
+#include "node/features/pubsub/module.h"
+#include "node/replication/leaderless/module.h"
+#include "node/replication/ordered/module.h"
+#include "node/replication/ordered/partitions.h"
+#include "node/replication/query/module.h"
 
 namespace kvorum::node {
 

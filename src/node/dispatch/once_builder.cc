@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/ascii.h"
-#include "node/commands/commands.h"
+#include "commands/commands.h"
 #include "node/dispatch/router.h"
 
 namespace kvorum::node {

@@ -4,12 +4,12 @@
 
 #include <cstdint>
 
+#include "commands/arguments.h"
 #include "model/command.h"
-#include "node/commands/arguments.h"
+#include "node/base/runtime.h"
+#include "node/base/session/session.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/transaction_builder.h"
-#include "node/runtime.h"
-#include "node/session/session.h"
 
 namespace kvorum::node {
 

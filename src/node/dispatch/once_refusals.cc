@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "node/commands/commands.h"
-#include "node/commands/prefixes.h"
-#include "node/commands/rights.h"
-#include "node/session/immediate.h"
-#include "node/session/transaction.h"
-#include "node/version.h"
+#include "commands/commands.h"
+#include "commands/prefixes.h"
+#include "commands/rights.h"
+#include "node/base/session/immediate.h"
+#include "node/base/session/transaction.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -11,11 +11,11 @@
 #include <optional>
 
 #include "model/command.h"
-#include "node/auth/user_store.h"
-#include "node/cluster/keyspaces.h"
+#include "node/base/auth/user_store.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/session/sessions.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/router.h"
-#include "node/session/sessions.h"
 
 namespace kvorum::node {
 

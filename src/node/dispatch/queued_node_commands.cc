@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/ascii.h"
-#include "node/commands/command_table.h"
-#include "node/commands/subcommands.h"
-#include "node/session/immediate.h"
+#include "commands/command_table.h"
+#include "commands/subcommands.h"
+#include "node/base/session/immediate.h"
 
 namespace kvorum::node {
 namespace {

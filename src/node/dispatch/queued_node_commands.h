@@ -1,11 +1,12 @@
-// Which node commands a transaction may contain, and their requests (node/session/exec_reply.h).
+// Which node commands a transaction may contain, and their requests
+// (node/base/session/exec_reply.h).
 #pragma once
 
-#include "node/auth/authorizer.h"
-#include "node/commands/arguments.h"
-#include "node/commands/commands.h"
-#include "node/session/handlers.h"
-#include "node/session/sessions.h"
+#include "commands/arguments.h"
+#include "commands/commands.h"
+#include "node/base/auth/authorizer.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/sessions.h"
 
 namespace kvorum::node {
 

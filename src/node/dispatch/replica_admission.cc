@@ -3,8 +3,8 @@
 #include <memory>
 #include <utility>
 
-#include "node/commands/arguments.h"
-#include "node/eviction/queue_reserve.h"
+#include "commands/arguments.h"
+#include "node/features/eviction/queue_reserve.h"
 
 namespace kvorum::node {
 

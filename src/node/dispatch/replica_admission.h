@@ -1,14 +1,14 @@
 // The steps that a request takes on the node of its replica, wherever its client is.
 #pragma once
 
-#include "node/admission/admission.h"
-#include "node/advisor/sampler.h"
 #include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
-#include "node/eviction/module.h"
-#include "node/forwarding/hosted_lane.h"
-#include "node/pubsub/dispatch_hooks.h"
-#include "node/scripts/sharing.h"
+#include "node/features/admission/admission.h"
+#include "node/features/advisor/sampler.h"
+#include "node/features/eviction/module.h"
+#include "node/features/forwarding/hosted_lane.h"
+#include "node/features/pubsub/dispatch_hooks.h"
+#include "node/replication/scripts/sharing.h"
 
 namespace kvorum::node {
 

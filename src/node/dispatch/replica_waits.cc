@@ -5,9 +5,9 @@
 #include <memory>
 #include <utility>
 
-#include "kv/number.h"
-#include "node/commands/arguments.h"
-#include "node/ordered/partition.h"
+#include "commands/arguments.h"
+#include "kv/base/number.h"
+#include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -9,14 +9,14 @@
 #include <optional>
 #include <vector>
 
-#include "model/peer_command.h"
-#include "node/cluster/module.h"
-#include "node/leaderless/leaderless.h"
-#include "node/ordered/partitions.h"
-#include "node/runtime.h"
-#include "node/session/handlers.h"
-#include "node/session/sessions.h"
-#include "node/session/write_history.h"
+#include "model/cluster/peer_command.h"
+#include "node/base/cluster/module.h"
+#include "node/base/runtime.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/sessions.h"
+#include "node/base/session/write_history.h"
+#include "node/replication/leaderless/leaderless.h"
+#include "node/replication/ordered/partitions.h"
 
 namespace kvorum::node {
 

@@ -7,21 +7,21 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "kv/evaluation/effects.h"
+#include "commands/arguments.h"
+#include "kv/machine/evaluation/effects.h"
+#include "model/cluster/meta.h"
 #include "model/keys.h"
-#include "model/level.h"
-#include "model/meta.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
+#include "model/levels/level.h"
 #include "model/transaction.h"
-#include "node/blocking/commands.h"
-#include "node/commands/arguments.h"
+#include "node/base/session/walk.h"
 #include "node/dispatch/feed_commands.h"
-#include "node/leaderless/leaderless.h"
-#include "node/leaderless/leaderless_reply.h"
-#include "node/leaderless/merge_commands.h"
-#include "node/query/listing.h"
-#include "node/scripts/no_cluster.h"
-#include "node/session/walk.h"
+#include "node/features/blocking/commands.h"
+#include "node/replication/leaderless/leaderless.h"
+#include "node/replication/leaderless/leaderless_reply.h"
+#include "node/replication/leaderless/merge_commands.h"
+#include "node/replication/query/listing.h"
+#include "node/replication/scripts/no_cluster.h"
 
 namespace kvorum::node {
 namespace {

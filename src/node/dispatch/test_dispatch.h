@@ -3,9 +3,9 @@
 
 #include <vector>
 
-#include "node/advisor/module.h"
 #include "node/dispatch/module.h"
-#include "node/query/test_query.h"
+#include "node/features/advisor/module.h"
+#include "node/replication/query/test_query.h"
 
 namespace kvorum::node {
 

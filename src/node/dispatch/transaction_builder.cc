@@ -8,16 +8,16 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
-#include "kv/machine.h"
+#include "commands/prefixes.h"
+#include "commands/subcommands.h"
+#include "kv/machine/machine.h"
 #include "model/calls.h"
 #include "model/entry.h"
 #include "model/transaction.h"
-#include "node/commands/prefixes.h"
-#include "node/commands/subcommands.h"
-#include "node/leaderless/merge_commands.h"
-#include "node/session/exec_reply.h"
-#include "node/slots/slot_query.h"
-#include "node/version.h"
+#include "node/base/session/exec_reply.h"
+#include "node/base/version.h"
+#include "node/features/cluster_port/slot_query.h"
+#include "node/replication/leaderless/merge_commands.h"
 
 namespace kvorum::node {
 namespace {

@@ -3,16 +3,16 @@
 
 #include <utility>
 
+#include "commands/arguments.h"
+#include "commands/commands.h"
 #include "model/command.h"
 #include "model/entry.h"
-#include "node/cluster/keyspaces.h"
-#include "node/commands/arguments.h"
-#include "node/commands/commands.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/session/session.h"
+#include "node/base/session/transaction.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/queued_node_commands.h"
 #include "node/dispatch/router.h"
-#include "node/session/session.h"
-#include "node/session/transaction.h"
 
 namespace kvorum::node {
 

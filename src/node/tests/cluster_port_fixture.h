@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "model/peer_command.h"
-#include "node/commands/arguments.h"
+#include "commands/arguments.h"
+#include "model/cluster/peer_command.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node {

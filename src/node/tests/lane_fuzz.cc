@@ -13,9 +13,9 @@
 
 #include "base/check.h"
 #include "base/codec.h"
-#include "model/peer_command.h"
-#include "node/blocking/blocking_command.h"
-#include "node/forwarding/messages.h"
+#include "model/cluster/peer_command.h"
+#include "node/features/blocking/blocking_command.h"
+#include "node/features/forwarding/messages.h"
 #include "node/tests/test_cluster.h"
 
 namespace kvorum::node {

@@ -4,11 +4,11 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "kv/machine.h"
-#include "model/meta.h"
-#include "node/backup/restorer.h"
-#include "node/members/member_plan.h"
-#include "node/members/replica_choice.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
+#include "node/control/members/member_plan.h"
+#include "node/control/members/replica_choice.h"
+#include "node/features/backup/restorer.h"
 #include "node/tests/test_client.h"
 #include "raft/raft.h"
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/check.h"
-#include "model/peer_command.h"
-#include "node/members/messages.h"
+#include "model/cluster/peer_command.h"
+#include "node/control/members/messages.h"
 #include "node/tests/test_cluster.h"
 #include "node/tests/test_query_input.h"
 

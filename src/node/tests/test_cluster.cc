@@ -4,7 +4,7 @@
 #include <sstream>
 
 #include "base/check.h"
-#include "node/cluster/membership.h"
+#include "node/base/cluster/membership.h"
 
 namespace kvorum::node {
 

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "node/cluster/identity.h"
+#include "node/base/cluster/identity.h"
+#include "node/base/session/test_connections.h"
 #include "node/node.h"
-#include "node/session/test_connections.h"
 
 namespace kvorum::node {
 

@@ -7,7 +7,7 @@
 
 #include "base/codec.h"
 #include "base/time.h"
-#include "model/query.h"
+#include "model/cluster/query.h"
 
 namespace kvorum::node {
 

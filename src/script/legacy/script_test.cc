@@ -1,5 +1,5 @@
-// What tests/e2e/redis_test.py, which compares scripts with those of Redis, cannot see: the bounds,
-// and that a run depends on nothing else.
+// What tests/e2e/redis_api/redis_test.py, which compares scripts with those of Redis, cannot see:
+// the bounds, and that a run depends on nothing else.
 #include "script/legacy/script.h"
 
 #include <gmock/gmock.h>

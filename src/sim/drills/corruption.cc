@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "raft/raft.h"
 #include "sim/engine/errors.h"
 #include "sim/loads/cluster/cluster_request.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 #include "sim/drills/corruption.h"
 #include "sim/engine/chance.h"
 #include "sim/invariants/probe.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "node/members/replica_choice.h"
+#include "node/control/members/replica_choice.h"
 #include "sim/loads/membership/operator.h"
 
 namespace kvorum::sim {

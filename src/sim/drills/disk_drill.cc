@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::sim {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "model/status/decode.h"
-#include "node/members/member_plan.h"
+#include "health/decode.h"
+#include "node/control/members/member_plan.h"
 
 namespace kvorum::sim {
 namespace {

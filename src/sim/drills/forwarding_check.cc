@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "kv/machine.h"
-#include "model/partitions.h"
+#include "kv/machine/machine.h"
+#include "model/keyspaces/partitions.h"
 #include "sim/drills/pop_check.h"
 #include "sim/engine/chance.h"
 #include "sim/invariants/census.h"

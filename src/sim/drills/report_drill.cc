@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "model/meta.h"
-#include "model/partitions.h"
-#include "model/status/decode.h"
-#include "model/status/health_text.h"
+#include "health/decode.h"
+#include "health/health_text.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
 #include "sim/engine/chance.h"
 #include "sim/invariants/probe.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "node/ordered/overlap.h"
+#include "node/replication/ordered/overlap.h"
 
 namespace kvorum::sim {
 namespace {

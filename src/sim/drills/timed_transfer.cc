@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "dynamo/core.h"
-#include "kv/machine.h"
-#include "model/meta.h"
-#include "model/partitions.h"
-#include "node/backup/format.h"
-#include "node/members/member_plan.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
+#include "node/control/members/member_plan.h"
+#include "node/features/backup/format.h"
 #include "raft/raft.h"
 #include "sim/engine/chance.h"
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/machine.h"
-#include "model/meta.h"
-#include "model/partitions.h"
-#include "node/members/member_plan.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
+#include "node/control/members/member_plan.h"
 #include "raft/raft.h"
 #include "sim/engine/chance.h"
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 #include "sim/engine/events.h"
 #include "sim/engine/failure.h"
 #include "sim/engine/network.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "node/disk.h"
+#include "node/base/disk.h"
 #include "sim/engine/events.h"
 #include "sim/engine/options.h"
 #include "sim/engine/short_scans.h"

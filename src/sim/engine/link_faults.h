@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/prng.h"
-#include "node/fault_table.h"
+#include "node/base/fault_table.h"
 #include "sim/engine/events.h"
 
 namespace kvorum::sim {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "kv/machine.h"
-#include "model/meta.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
 #include "raft/raft.h"
 #include "sim/engine/chance.h"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/error.h"
-#include "model/keyspace.h"
-#include "model/level.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/levels/level.h"
 
 namespace kvorum::sim {
 

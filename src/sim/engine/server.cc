@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/check.h"
-#include "kv/machine.h"
-#include "model/meta.h"
-#include "node/cluster/membership.h"
-#include "node/leaderless/stored_records.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
+#include "node/base/cluster/membership.h"
+#include "node/replication/leaderless/stored_records.h"
 #include "sim/engine/chance.h"
 #include "sim/engine/cluster.h"
 

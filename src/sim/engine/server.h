@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "node/cluster/identity.h"
+#include "node/base/cluster/identity.h"
 #include "node/node.h"
 #include "sim/engine/clock.h"
 #include "sim/engine/disk.h"

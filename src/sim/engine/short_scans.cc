@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/check.h"
-#include "kv/machine.h"
-#include "node/leaderless/journal.h"
-#include "node/leaderless/stored_records.h"
+#include "kv/machine/machine.h"
+#include "node/replication/leaderless/journal.h"
+#include "node/replication/leaderless/stored_records.h"
 #include "sim/engine/chance.h"
 
 namespace kvorum::sim {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "model/link_state.h"
+#include "model/cluster/link_state.h"
 #include "sim/engine/events.h"
 #include "wire/send_queue.h"
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "model/meta.h"
-#include "model/status/health_text.h"
+#include "health/health_text.h"
+#include "model/cluster/meta.h"
 
 namespace kvorum::sim {
 namespace {

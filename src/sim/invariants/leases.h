@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "model/fault.h"
+#include "model/cluster/fault.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {

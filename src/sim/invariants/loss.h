@@ -8,7 +8,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "model/history.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::sim {
 

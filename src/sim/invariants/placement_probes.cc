@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "model/partitions.h"
-#include "model/status/decode.h"
+#include "health/decode.h"
+#include "model/keyspaces/partitions.h"
 #include "raft/raft.h"
 #include "sim/engine/errors.h"
 #include "sim/loads/cluster/cluster_request.h"

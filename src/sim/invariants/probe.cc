@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {

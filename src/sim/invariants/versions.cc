@@ -6,10 +6,10 @@
 #include <iterator>
 
 #include "base/checksum.h"
-#include "kv/machine.h"
-#include "model/meta.h"
-#include "model/partitions.h"
-#include "node/leaderless/journal.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
+#include "node/replication/leaderless/journal.h"
 
 namespace kvorum::sim {
 namespace {

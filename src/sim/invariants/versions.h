@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "dynamo/core.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 #include "sim/engine/server.h"
 #include "sim/invariants/refusals.h"
 #include "sim/invariants/timestamps.h"

@@ -5,8 +5,8 @@
 #include <tuple>
 #include <utility>
 
-#include "kv/machine.h"
-#include "model/meta.h"
+#include "kv/machine/machine.h"
+#include "model/cluster/meta.h"
 #include "sim/invariants/versions.h"
 
 namespace kvorum::sim {

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "node/ordered/integrity.h"
-#include "node/ordered/series.h"
-#include "node/ordered/tombstones.h"
+#include "node/replication/ordered/checkpoint/tombstones.h"
+#include "node/replication/ordered/integrity/integrity.h"
+#include "node/replication/ordered/series.h"
 
 namespace kvorum::sim {
 namespace {

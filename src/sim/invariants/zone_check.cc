@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "model/meta.h"
-#include "model/partitions.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::sim {
 namespace {

@@ -1,4 +1,4 @@
-// BullMQ with removeOnComplete. tests/e2e/full_queues_test.py describes the interface.
+// BullMQ with removeOnComplete. tests/e2e/applications/full_queues_test.py describes the interface.
 import { appendFileSync, writeFileSync } from "node:fs";
 import { Queue, Worker } from "bullmq";
 

@@ -1,4 +1,4 @@
-// BullMQ for tests/e2e/shared_cluster_test.py. Arguments: the scenario and a port.
+// BullMQ for tests/e2e/applications/shared_cluster_test.py. Arguments: the scenario and a port.
 // It prints a line when it is ready, and takes the end of its input as the signal to finish.
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "model/meta.h"
-#include "node/backup/checker.h"
+#include "model/cluster/meta.h"
+#include "node/features/backup/checker.h"
 #include "sim/invariants/probe.h"
 #include "sim/loads/backup/restored_cluster.h"
 #include "sim/loads/cache/cache_load.h"

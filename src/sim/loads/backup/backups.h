@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include "node/backup/format.h"
+#include "node/features/backup/format.h"
 #include "sim/engine/load.h"
 #include "sim/loads/backup/ledger.h"
 

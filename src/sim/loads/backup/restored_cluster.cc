@@ -6,7 +6,7 @@
 #include <map>
 #include <vector>
 
-#include "node/backup/restorer.h"
+#include "node/features/backup/restorer.h"
 #include "sim/engine/chance.h"
 #include "sim/invariants/zone_check.h"
 

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "sim/invariants/census.h"
 #include "sim/loads/cluster/cluster_load.h"
 #include "sim/loads/cluster/list_history.h"

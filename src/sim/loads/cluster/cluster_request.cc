@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/checksum.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {

@@ -8,7 +8,7 @@
 
 #include "base/parse.h"
 #include "dynamo/core.h"
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 #include "sim/engine/errors.h"
 
 namespace kvorum::sim {

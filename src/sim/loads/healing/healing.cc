@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 #include "sim/loads/healing/healing_histories.h"
 #include "sim/loads/healing/healing_runner.h"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 
 namespace kvorum::sim {
 namespace {

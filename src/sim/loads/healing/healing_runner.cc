@@ -9,8 +9,8 @@
 #include "base/check.h"
 #include "base/parse.h"
 #include "base/words.h"
-#include "model/meta.h"
-#include "node/planning/replica_plan.h"
+#include "model/cluster/meta.h"
+#include "node/control/planning/replica_plan.h"
 #include "sim/engine/chance.h"
 #include "sim/loads/healing/healing_check.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/parse.h"
-#include "model/keyspace.h"
+#include "model/keyspaces/keyspace.h"
 #include "sim/loads/leaderless/free_client.h"
 #include "wire/resp.h"
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "dynamo/version.h"
+#include "dynamo/records/version.h"
 #include "model/history.h"
 #include "sim/engine/load.h"
 #include "wire/reply_parser.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "model/partitions.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::sim {
 namespace {

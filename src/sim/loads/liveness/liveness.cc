@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "node/members/member_plan.h"
+#include "node/control/members/member_plan.h"
 #include "sim/drills/disk_drill.h"
 #include "sim/drills/report_drill.h"
 #include "sim/drills/timed_overlap.h"

@@ -6,10 +6,10 @@
 #include <array>
 #include <utility>
 
-#include "model/partitions.h"
-#include "model/peer_ranking.h"
-#include "model/peer_thresholds.h"
-#include "node/ordered/overlap.h"
+#include "model/cluster/peer_ranking.h"
+#include "model/cluster/peer_thresholds.h"
+#include "model/keyspaces/partitions.h"
+#include "node/replication/ordered/overlap.h"
 #include "sim/loads/liveness/expected_failures.h"
 
 namespace kvorum::sim {

@@ -7,7 +7,7 @@
 #include <tuple>
 
 #include "base/codec.h"
-#include "model/meta.h"
+#include "model/cluster/meta.h"
 #include "sim/invariants/versions.h"
 
 namespace kvorum::sim {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum::sim {
 namespace {

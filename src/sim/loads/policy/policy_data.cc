@@ -4,7 +4,7 @@
 #include <chrono>
 #include <iterator>
 
-#include "model/level.h"
+#include "model/levels/level.h"
 
 namespace kvorum::sim {
 

@@ -1,0 +1,16 @@
+// Asks a cluster for its health, for `kvorum status`, `members` and `cluster status`.
+#pragma once
+
+#include <vector>
+
+#include "base/error.h"
+#include "client/connection.h"
+#include "health/health.h"
+
+namespace kvorum::app {
+
+// Asks the first of these nodes that answers. If it reports an outage, it may only be partitioned
+// from the others, so the members that it cannot reach are asked too, and the best view counts.
+Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints);
+
+}  // namespace kvorum::app

@@ -1,0 +1,34 @@
+// What one run of `kvorum import` is asked to do.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "psync/source_url.h"
+
+namespace kvorum::app::importer {
+
+struct SelectionFlags {
+  std::string database;                                       // a number or a keyspace's name
+  std::vector<std::pair<std::string, std::string>> mappings;  // --map-db
+};
+
+struct JobOptions {
+  std::vector<std::string> paths;  // of files or directories, if there is no server
+  std::optional<SourceServer> server;
+  client::Endpoint target;
+  std::map<std::uint64_t, std::string> destinations;  // --map-db, without --only-db
+  std::optional<SelectionFlags> only;
+  std::string acl_file;
+  bool users = false;  // those of the server
+  bool follow = false;
+  bool replace = false;
+  bool verify = false;
+  bool verify_only = false;
+};
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,199 @@
+#include "importer/target/target.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "base/parse.h"
+#include "client/error_reply.h"
+#include "wire/resp.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+constexpr Duration kTargetConnectTimeout = 10s;
+constexpr Duration kTargetReplyTimeout = 60s;
+constexpr std::size_t kBatchRequests = 1024;
+constexpr std::size_t kBatchBytes = std::size_t{256} << 10;
+constexpr std::size_t kBatchesInFlight = 4;
+
+bool concerns_only_its_command(ByteView error) {
+  constexpr std::array<ByteView, 8> kCodes = {"ERR",     "WRONGTYPE", "CROSSSLOT", "BUSYKEY",
+                                              "NOGROUP", "BUSYGROUP", "NOSCRIPT",  "INVALIDOBJ"};
+  return std::ranges::count(kCodes, error.substr(0, error.find(' '))) > 0;
+}
+
+std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
+
+// The target's policies may allow stale reads. Both types of keyspace accept `quorum`, and an
+// ordered one serves it as linearizable. With NO-TOUCH, the advisor does not take the import for
+// application traffic. Error replies are ignored, so that the import needs neither permission.
+Result<client::Connection> connect_for_current_reads(const client::Endpoint& endpoint) {
+  constexpr ByteView kRequests[][3] = {{"KV.LEVEL", "read", "quorum"},
+                                       {"CLIENT", "NO-TOUCH", "ON"}};
+  auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
+  if (!connection) {
+    return connection;
+  }
+  for (const auto& args : kRequests) {
+    Bytes request;
+    wire::append_request(args, request);
+    const auto reply = connection->send(request, kTargetReplyTimeout).and_then([&connection] {
+      return connection->receive(kTargetReplyTimeout);
+    });
+    if (!reply) {
+      return tl::unexpected(reply.error());
+    }
+  }
+  return connection;
+}
+
+}  // namespace
+
+Result<Target> Target::open(const client::Endpoint& endpoint) {
+  auto connection = connect_for_current_reads(endpoint);
+  if (!connection) {
+    return fail(ErrorCode::kIo, "the target: {}", connection.error().detail);
+  }
+  Target target(std::move(*connection));
+  return target.call({"TIME"}).map([&target](const wire::Reply& time) {
+    if (const auto& parts = time.elements; parts.size() == 2) {
+      target.clock_offset_ms_ = parse_number<std::int64_t>(parts[0].text).value_or(0) * 1000 +
+                                parse_number<std::int64_t>(parts[1].text).value_or(0) / 1000 -
+                                local_time_ms();
+    }
+    return std::move(target);
+  });
+}
+
+std::int64_t Target::now_ms() const { return local_time_ms() + clock_offset_ms_; }
+
+// It waits for the reply: if SELECT failed, later writes would go to the wrong database.
+void Target::select(std::uint64_t database) {
+  if (std::exchange(database_, database) != database) {
+    status_ = call({"SELECT", std::to_string(database)}).map([](const auto&) {});
+    choose_write_level();
+  }
+}
+
+void Target::set_databases(std::set<std::uint64_t> merging, std::optional<std::uint64_t> ordered) {
+  merging_ = std::move(merging);
+  ordered_ = ordered;
+  choose_write_level();
+}
+
+bool Target::select_for_functions() {
+  if (merging_.contains(database_) && ordered_) {
+    select(*ordered_);
+  }
+  return !merging_.contains(database_);
+}
+
+// With conflict=merge, a removal or a TTL affects only what its replica has seen. At `quorum` that
+// includes all earlier writes of the import.
+void Target::choose_write_level() {
+  const bool merges = merging_.contains(database_);
+  if (status_ && std::exchange(writes_at_quorum_, merges) != merges) {
+    status_ = call({"KV.LEVEL", "write", merges ? "quorum" : "default"}).map([](const auto&) {});
+  }
+}
+
+void Target::send(Arguments request, OnReply on_reply) {
+  enqueue(request, std::move(on_reply), false);
+}
+
+void Target::read(Arguments request, OnReply on_reply) {
+  enqueue(request, std::move(on_reply), true);
+}
+
+void Target::enqueue(Arguments request, OnReply on_reply, bool repeatable) {
+  if (!status_) {
+    return;
+  }
+  const auto before = unsent_.size();
+  wire::append_request(request, unsent_);
+  awaited_.push_back({std::move(on_reply), unsent_.size() - before,
+                      repeatable ? unsent_.substr(before) : Bytes()});
+  awaited_bytes_ += awaited_.back().bytes;
+  if (++unsent_requests_ < kBatchRequests && unsent_.size() < kBatchBytes) {
+    return;
+  }
+  flush();
+  while (status_ && (awaited_.size() > (kBatchesInFlight - 1) * kBatchRequests ||
+                     awaited_bytes_ > (kBatchesInFlight - 1) * kBatchBytes)) {
+    receive_one();
+  }
+}
+
+void Target::flush() {
+  if (status_ && !unsent_.empty()) {
+    if (const auto sent = connection_.send(unsent_, kTargetReplyTimeout); !sent) {
+      status_ = fail(ErrorCode::kIo, "the target disconnected: {}", sent.error().detail);
+    }
+  }
+  unsent_.clear();
+  unsent_requests_ = 0;
+}
+
+bool is_feed_refusal(const wire::Reply& reply) {
+  return client::has_error_code(reply, ErrorCode::kRefused) &&
+         reply.text.find("KV.FEED DROP") != std::string::npos;
+}
+
+// False if it is not a read, or if nothing but timeouts have come for too long.
+bool Target::repeat_first() {
+  const auto now = std::chrono::steady_clock::now();
+  timing_out_since_ = timing_out_since_.value_or(now);
+  if (awaited_.front().repeatable.empty() || now - *timing_out_since_ > kTargetReplyTimeout) {
+    return false;
+  }
+  unsent_ += awaited_.front().repeatable;
+  awaited_.push_back(std::move(awaited_.front()));
+  awaited_.pop_front();
+  flush();
+  return true;
+}
+
+void Target::receive_one() {
+  const auto reply = connection_.receive(kTargetReplyTimeout);
+  if (reply && client::has_error_code(*reply, ErrorCode::kTimeout) && repeat_first()) {
+    return;
+  }
+  timing_out_since_.reset();
+  const bool cannot_merge =
+      reply && writes_at_quorum_ && client::has_error_code(*reply, ErrorCode::kRefused);
+  if (!reply) {
+    status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
+  } else if (reply->is_error() && !cannot_merge && !is_feed_refusal(*reply) &&
+             !concerns_only_its_command(reply->text)) {
+    status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(connection_.endpoint()),
+                   client::explain_error(*reply));
+  } else {
+    awaited_.front().on_reply(*reply);
+    awaited_bytes_ -= awaited_.front().bytes;
+    awaited_.pop_front();
+  }
+}
+
+Result<void> Target::drain() {
+  flush();
+  while (status_ && !awaited_.empty()) {
+    receive_one();
+  }
+  return status_;
+}
+
+Result<wire::Reply> Target::call(std::initializer_list<ByteView> request) {
+  wire::Reply result;
+  send(request, [&result](const wire::Reply& reply) { result = reply; });
+  return drain().and_then([&]() -> Result<wire::Reply> {
+    if (result.is_error()) {
+      return fail(ErrorCode::kIo, "the target {} refused {}: {}", to_string(connection_.endpoint()),
+                  *request.begin(), result.text);
+    }
+    return std::move(result);
+  });
+}
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,138 @@
+#include "node/base/cluster/keyspace_change.h"
+
+#include <fmt/format.h>
+
+#include "base/check.h"
+#include "model/levels/level.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxKeyspaces = 256;
+
+}  // namespace
+
+bool flushes_all(const Keyspace& chosen, const Keyspace& other) {
+  return chosen.id == other.id ||
+         (chosen.is_database() && other.is_database() && chosen.core == other.core);
+}
+
+Result<void> KeyspaceChange::start(Session& session, const Command&) {
+  const auto table = next_table();
+  if (!table) {
+    return tl::unexpected(table.error());
+  }
+  // Refused, if the row is no longer what this node knows.
+  const auto old = encode(deps_.metadata.keyspaces());
+  const auto next = encode(*table);
+  Command command;
+  command.op = Op::kCas;
+  command.args = {kKeyspacesRowKey, old, next};
+  propose(session, command, table->version);
+  return {};
+}
+
+void KeyspaceChange::reply(Session& session) {
+  NodeId silent;
+  for (const auto& asked : deps_.queries.take(session.id)) {
+    CHECK(asked.answer.has_value(), "the change is confirmed before all nodes have answered");
+    silent = asked.answer->refused == ErrorCode::kTimeout ? asked.query.to : silent;
+  }
+  auto& receipt = session.receipt;
+  receipt = Receipt{};
+  receipt.path = Path::kLog;
+  receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+  receipt.durable = deps_.runtime.options().durable;
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  if (silent) {
+    receipt.outcome = Outcome::kUnknown;
+    reply.error({ErrorCode::kUnknown,
+                 fmt::format("the change is committed, but node {} has not confirmed it: writes at "
+                             "that node are lost until it applies the change",
+                             silent.value())});
+  } else {
+    reply.status("OK");
+  }
+  if (terms_.with_receipt) {
+    deps_.sessions.reply_receipt(receipt, reply);
+  }
+}
+
+Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& list) const {
+  if (!keyspace.leaderless()) {
+    keyspace.disks = deps_.metadata.later_disks();
+    keyspace.voters = list.voters();
+    for (const auto& member : list.members) {
+      if (!member.voter && member.state != MemberState::kLost) {
+        keyspace.learners.push_back(member.id);
+      }
+    }
+  } else if (list.version != 0) {
+    const auto nodes = list.in_state(MemberState::kActive);
+    if (keyspace.n > nodes.size()) {
+      return fail(ErrorCode::kGeneric, "n={}: the cluster has only {} nodes", keyspace.n,
+                  nodes.size());
+    }
+    keyspace.place_on(nodes);
+    if (!std::ranges::all_of(list.members, std::ranges::empty, &ClusterMember::zone)) {
+      keyspace.placement.nodes.clear();  // it is planned again, across the zones
+    }
+  }
+  return {};
+}
+
+Result<KeyspaceTable> KeyspaceChange::next_table() const {
+  if (!deps_.metadata.is_formed()) {
+    return tl::unexpected(deps_.health.not_formed());
+  }
+  auto table = deps_.metadata.keyspaces();
+  ++table.version;
+  const auto* found = table.find(ByteView(keyspace_.name));
+  if (action_ == Action::kCreate) {
+    if (found != nullptr) {
+      return fail(ErrorCode::kGeneric, "keyspace '{}' already exists", found->name);
+    }
+    if (table.keyspaces.size() >= kMaxKeyspaces) {
+      return fail(ErrorCode::kGeneric, "the cluster has reached the limit of {} keyspaces",
+                  table.keyspaces.size());
+    }
+    for (const auto& keyspace : table.keyspaces) {
+      if (keyspace_.name == database_name(keyspace.id.value()) ||
+          (keyspace_.id != KeyspaceId(0) && keyspace_.id == keyspace.id)) {
+        return fail(ErrorCode::kGeneric,
+                    "number {} is used by keyspace '{}'; KV.KEYSPACE DROP {} frees it, and deletes "
+                    "its data",
+                    keyspace.id.value(), keyspace.name, keyspace.name);
+      }
+    }
+    return assign_nodes(table.add(keyspace_), table.members).map([&] { return table; });
+  }
+  if (found == nullptr) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
+  // A flush may have waited while its keyspace was dropped, and another one got the name.
+  if (action_ != Action::kDrop && found->first_partition != keyspace_.first_partition) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
+  const auto chosen = *found;
+  const auto id = chosen.id;
+  if (action_ == Action::kDrop) {
+    if (id == KeyspaceId(0)) {
+      return fail(ErrorCode::kGeneric,
+                  "keyspace 0 is the default of new connections and cannot be dropped");
+    }
+    std::erase_if(table.keyspaces, [id](const Keyspace& keyspace) { return keyspace.id == id; });
+    return table;
+  }
+  for (auto& keyspace : table.keyspaces) {
+    if (action_ == Action::kFlushAll ? flushes_all(chosen, keyspace) : keyspace.id == id) {
+      keyspace.generation = keyspace.generation.next();
+    }
+  }
+  return table;
+}
+
+}  // namespace kvorum::node

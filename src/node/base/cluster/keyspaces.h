@@ -1,0 +1,71 @@
+// The keyspace catalog as clients see it: SELECT and KV.KEYSPACE.
+#pragma once
+
+#include <utility>
+
+#include "commands/arguments.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/reply.h"
+#include "node/base/cluster/leader_zones.h"
+#include "node/base/cluster/membership.h"
+#include "node/base/cluster/metadata.h"
+#include "node/base/cluster/metadata_change.h"
+#include "node/base/cluster/quorum_health.h"
+#include "node/base/session/handlers.h"
+#include "node/base/session/request.h"
+#include "node/base/session/session.h"
+
+namespace kvorum::node {
+
+class Keyspaces {
+ public:
+  Keyspaces(Membership& membership, const Metadata& metadata, const QuorumHealth& health,
+            const MetadataChange::Deps& changes)
+      : membership_(membership), metadata_(metadata), health_(health), changes_(changes) {}
+  void bind(Handlers& handlers);
+  // The check may refuse a new keyspace.
+  using CreateCheck = std::function<Result<void>(const Keyspace&)>;
+  void on_create(CreateCheck check) { check_create_ = std::move(check); }
+  void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
+  // For ALTER with replicas=.
+  void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
+  void set_leader_lookup(LeaderLookup lookup) { leader_of_ = std::move(lookup); }
+  struct Usage {
+    std::uint64_t bytes = 0;  // that maxmemory counts
+    std::uint64_t evicted_keys = 0;
+    std::uint64_t least_maxmemory = 0;  // that its change feeds need
+  };
+  using UsageLookup = std::function<Usage(const Keyspace&)>;
+  void set_usage_lookup(UsageLookup lookup) { usage_of_ = std::move(lookup); }
+  Usage usage_of(const Keyspace& keyspace) const { return usage_of_(keyspace); }
+
+  // Null if the session's keyspace was dropped, or the cluster has not formed.
+  const Keyspace* of(const Session& session) const {
+    return metadata_.keyspaces().find(session.keyspace);
+  }
+  const KeyspaceTable& table() const { return metadata_.keyspaces(); }
+  // The error for a session without a keyspace.
+  Error missing() const;
+  // Whether this name or number is that of the session's keyspace.
+  bool is_selected(const Session& session, ByteView keyspace) const;
+  RequestPtr make_flush(const Keyspace& keyspace, bool all_databases, const Terms& terms) const;
+
+ private:
+  void select(Session& session, Args args, ReplyWriter& reply);
+  // Null if the subcommand changes nothing.
+  Result<RequestPtr> make_change(Args args) const;
+  // KV.KEYSPACE LIST | DESCRIBE <name>
+  void describe(Args args, ReplyWriter& reply) const;
+
+  Membership& membership_;
+  const Metadata& metadata_;
+  const QuorumHealth& health_;
+  const MetadataChange::Deps& changes_;
+  Handlers::Factory alter_;
+  Handlers::Factory place_;
+  LeaderLookup leader_of_ = [](PartitionId) { return NodeId(); };
+  UsageLookup usage_of_ = [](const Keyspace&) { return Usage(); };
+  CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
+};
+
+}  // namespace kvorum::node

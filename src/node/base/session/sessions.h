@@ -1,0 +1,92 @@
+// The open sessions of a node, and the way to their clients.
+#pragma once
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/check.h"
+#include "model/levels/level.h"
+#include "model/levels/receipt.h"
+#include "model/reply.h"
+#include "node/base/options.h"
+#include "node/base/runtime.h"
+#include "node/base/session/connections.h"
+#include "node/base/session/session.h"
+
+namespace kvorum::node {
+
+class Sessions {
+ public:
+  Sessions(Runtime& runtime, Connections& connections)
+      : runtime_(runtime), connections_(connections) {}
+
+  Session& open(ConnId conn, ByteView address, Door door, Instant now);
+  void close(Session& session);
+  // A lane shares its connection's account. Only find() and at() return lanes.
+  Session& open_lane(const Session& connection, LaneOutlet& outlet);
+  void close_lane(const Session& lane);
+  // A hosted lane has its own account, and ends with close().
+  Session& open_hosted(HostedOutlet& outlet);
+  // For a connection or a hosted lane.
+  void cut(const Session& session) const {
+    session.hosted != nullptr ? session.hosted->cut() : connections_.cut(session.id);
+  }
+
+  Session* find(ConnId conn) const {
+    return last_found_ != nullptr && last_found_->id == conn ? last_found_ : look_up(conn);
+  }
+  Session& at(ConnId conn) const {
+    auto* session = find(conn);
+    CHECK(session != nullptr, "a connection that was never announced");
+    return *session;
+  }
+  // Iteration is in hash order. Use select() where the order has an effect.
+  auto begin() const { return all_.begin(); }
+  auto end() const { return all_.end(); }
+  // The matching sessions, ordered by id.
+  std::vector<Session*> select(const std::function<bool(const Session&)>& matches) const;
+  std::vector<Session*> select_with_hosted(
+      const std::function<bool(const Session&)>& matches) const;
+  bool idle() const;
+
+  Connections& connections() const { return connections_; }
+  BlockPool& pool() { return pool_; }
+  ClientMemory& memory() const { return connections_.memory(); }
+  ReplyWriter& reply(const Session& session) const {
+    return session.has_filters ? filtered_reply(session) : connections_.reply(session.id);
+  }
+  // Whether the client has read enough for the next reply to be written.
+  bool has_room(Session& session);
+  // Whether a reply of this size fits into client memory. If not, the session is woken when it
+  // does.
+  bool has_memory(const Session& session, std::size_t reply_bytes) const {
+    return !memory().is_half_full() ||
+           (session.lane != nullptr ? session.lane->has_memory(reply_bytes)
+                                    : connections_.has_memory(session.id, reply_bytes));
+  }
+  void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
+
+  // Pauses reading from all clients while too many bytes of writes wait to be applied.
+  void throttle(std::size_t waiting_bytes);
+  bool is_throttled() const { return paused_; }
+
+ private:
+  std::unique_ptr<Session> make_session(ConnId id, AccountPtr account, MemoryKind fixed_kind);
+  Session* look_up(ConnId conn) const;
+  ReplyWriter& filtered_reply(const Session& session) const;
+
+  Runtime& runtime_;
+  Connections& connections_;
+  BlockPool pool_;  // outlives the sessions and their requests
+  boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
+  boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> lanes_;
+  std::map<ConnId, Session*> hosted_;  // among the lanes
+  ConnId last_lane_{kLaneBit};
+  mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
+  bool paused_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,29 @@
+// Chooses the nodes of each partition.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "node/control/planning/zones.h"
+
+namespace kvorum::node {
+
+using NodeLoads = std::map<NodeId, std::uint64_t>;
+
+// The most of `n` replicas that one domain may hold: a minority, if `nodes` allow that.
+std::size_t replicas_per_domain(const FailureDomains& domains, const std::vector<NodeId>& nodes,
+                                std::size_t n);
+
+// Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move. No
+// domain gets a majority of a partition, if that can be avoided. `full` nodes keep what they have
+// and get no more. Nothing: there are too few others. `other_loads` decides between nodes that
+// hold equally many. Each partition gets one of the `home` nodes, unless all are full.
+std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
+                                               const std::vector<NodeId>& nodes,
+                                               const std::vector<NodeId>& full,
+                                               const FailureDomains& domains = {},
+                                               const NodeLoads& other_loads = {},
+                                               const std::vector<NodeId>& home = {});
+
+}  // namespace kvorum::node

@@ -1,0 +1,412 @@
+#include "node/features/eviction/memory_limit.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+
+#include "base/mutant.h"
+#include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
+#include "model/transaction.h"
+#include "node/base/version.h"
+#include "node/features/eviction/queue_reserve.h"
+#include "node/replication/ordered/partition.h"
+
+namespace kvorum::node {
+
+namespace {
+
+// A queue's worker moves the job that it takes. The shared limit refuses that, as Redis does.
+bool adds_data(const MemoryPool& pool, const CommandSpec& spec) {
+  return spec.has(cmd::kDenyOom) &&
+         (pool.id() == kSharedPool || spec.behavior.growth != cmd::Growth::kMove);
+}
+
+// The leader decides on scripts.
+bool adds_data(const MemoryPool& pool, ByteView commands) {
+  return !each_command({.op = Op::kExec, .args = {"", commands}}, [&pool](const Command& one) {
+    return is_script(one) || !adds_data(pool, cmd::spec_of(one));
+  });
+}
+
+// For a transaction or KV.ONCE. Other writes under KV.ONCE are refused before they are logged.
+bool needs_growth_check(const MemoryPool& pool, const Command& command) {
+  if (!is_once(command.op)) {
+    return is_transaction(command.op) && adds_data(pool, command.args[1]);
+  }
+  const auto inner = decoded(command.args[0]);
+  return is_transaction(inner.op) ? adds_data(pool, inner.args[1])
+                                  : adds_data(pool, cmd::spec_of(inner)) && reserve_needed(inner);
+}
+
+ByteView remedy_for(const MemoryPool& pool) {
+  if (pool.policy().order == EvictionPolicy::Order::kNone) {
+    return "delete keys";
+  }
+  return pool.policy().only_volatile && pool.total().candidates == 0
+             ? "delete keys, give keys a TTL"
+             : "retry when eviction has caught up";
+}
+
+bool may_write_in_script(const CommandSpec& spec) {
+  return spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
+}
+
+bool has_writes_in_progress(const Session& session) {
+  return std::ranges::any_of(session.queue, [](const Pending& earlier) {
+    return !earlier.request->is_immediate() && earlier.request->access != Request::Access::kRead;
+  });
+}
+
+}  // namespace
+
+struct MemoryLimit::Write {
+  const CommandSpec& spec;
+  std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
+  Args args;                       // after the name
+  bool is_once;
+  Instant arrived;
+  std::function<std::optional<std::uint64_t>()> reserve_needed;
+};
+
+MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata)
+    : deps_(deps),
+      metadata_(metadata),
+      shared_(std::make_shared<MemoryPool>(deps, kSharedPool, PendingWrites())),
+      pools_{{kSharedPool, shared_}} {}
+
+void MemoryLimit::configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy) {
+  for (const auto& [id, pool] : pools_) {
+    pool->set_bytes(0);
+  }
+  shared_->set_bytes(shared_bytes);
+  shared_->set_policy(shared_policy);
+  for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
+    if (!keyspace.maxmemory) {
+      continue;
+    }
+    auto& pool = pools_[keyspace.first_partition];
+    if (pool == nullptr) {
+      pool = std::make_shared<MemoryPool>(deps_, keyspace.first_partition,
+                                          shared_->pending().sibling());
+    }
+    pool->set_bytes(KVORUM_MUTANT(kIgnoreKeyspaceLimit) ? 0 : *keyspace.maxmemory);
+    pool->set_policy(keyspace.eviction);
+  }
+  is_on_ = std::ranges::any_of(pools_, [](const auto& item) { return item.second->bytes() != 0; });
+  // This also empties the pools that are no longer used, and resumes their writes.
+  measured_revision_.reset();
+  drain();
+  std::erase_if(pools_, [](const auto& item) {
+    return item.first != kSharedPool && item.second->by_partition().empty();
+  });
+}
+
+const std::shared_ptr<MemoryPool>& MemoryLimit::find(PartitionId id) const {
+  if (pools_.size() == 1) {
+    return shared_;
+  }
+  const auto& pool = std::prev(pools_.upper_bound(id))->second;
+  return pool->by_partition().contains(id) ? pool : shared_;
+}
+
+const std::shared_ptr<MemoryPool>& MemoryLimit::find(KeyspaceId id) const {
+  const auto* const keyspace = metadata_.keyspaces().find(id);
+  return keyspace != nullptr ? find(keyspace->first_partition) : shared_;
+}
+
+// Only the table's partitions count: a dropped or unknown one may not belong to the shared pool.
+void MemoryLimit::measure_all() {
+  std::map<PartitionId, MemoryPool::Usage> known;  // for the locked ones
+  for (const auto& [id, pool] : pools_) {
+    known.merge(pool->take_partitions());
+  }
+  const auto add = [&](const Keyspace& keyspace, MemoryPool& pool) {
+    for (const auto id : partitions_of(keyspace)) {
+      const auto* const replica = deps_.partitions.find(id);
+      pool.add_partition(id, replica != nullptr ? known[id] : MemoryPool::Usage(),
+                         deps_.groups.find(id));
+      if (replica != nullptr) {
+        pool.measure(*replica);
+      }
+    }
+  };
+  for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
+    if (const auto own = pools_.find(keyspace.first_partition);
+        keyspace.maxmemory && own != pools_.end()) {
+      add(keyspace, *own->second);
+    }
+    if (!keyspace.leaderless() && (!keyspace.maxmemory || KVORUM_MUTANT(kOwnLimitCountsAsShared))) {
+      add(keyspace, *shared_);
+    }
+  }
+}
+
+void MemoryLimit::refresh() {
+  if (const auto revision = deps_.partitions.revision() + deps_.groups.revision();
+      std::exchange(measured_revision_, revision) != revision ||
+      KVORUM_MUTANT(kOwnLimitCountsAsShared)) {
+    measure_all();
+  }
+  for (const auto& [id, pool] : pools_) {
+    pool->begin_refresh();
+  }
+  deps_.partitions.ready().each([this](Partition& partition) {
+    if (partition.id() != kMetaPartition) {
+      auto& pool = *find(partition.id());
+      pool.measure(partition);
+      pool.note_writes(partition);
+    }
+  });
+  is_reached_ = false;
+  for (const auto& [id, pool] : pools_) {
+    pool->end_refresh(deps_.partitions);
+    is_reached_ = is_reached_ || pool->is_reached();
+  }
+}
+
+void MemoryLimit::drain() {
+  refresh();
+  for (const auto& [id, pool] : pools_) {
+    pool->confirmation().drain();
+  }
+}
+
+void MemoryLimit::refresh_all() {
+  for (const auto& [id, partition] : deps_.partitions) {
+    find(id)->measure(*partition);
+  }
+  refresh();
+}
+
+MemoryPool::Usage MemoryLimit::total() const {
+  MemoryPool::Usage sum;
+  for (const auto& [id, pool] : pools_) {
+    sum += pool->total();
+  }
+  return sum;
+}
+
+MemoryPool::Usage MemoryLimit::usage_of(const Keyspace& keyspace) const {
+  const auto& pool = pool_of(keyspace.first_partition);
+  MemoryPool::Usage sum;
+  for (const auto id : partitions_of(keyspace)) {
+    sum += pool.usage_of(id);
+  }
+  return sum;
+}
+
+bool MemoryLimit::can_evict(KeyspaceId id) const {
+  const auto* const keyspace = metadata_.keyspaces().find(id);
+  const auto& pool = pool_of(id);
+  return keyspace != nullptr && pool.bytes() != 0 &&
+         deps_.partitions.any([&](const Partition& one) {
+           return keyspace->has(one.id()) && pool.usage_of(one.id()).candidates > 0;
+         });
+}
+
+void MemoryLimit::count_write(Command& command, Request& request) {
+  if (request.kind == Request::Kind::kOrderedWrite && request.partition) {
+    auto& pool = *find(*request.partition);
+    if (pool.is_exhausted() && leader_checks_growth(pool) && needs_growth_check(pool, command)) {
+      command.flags |= kLimitsGrowth;
+      if (pool.has_reserve() && reserve_needed(command)) {
+        command.flags |= kUsesReserve;
+      }
+    }
+    pool.on_dispatched(command, request);
+    is_reached_ = is_reached_ || pool.is_reached();
+  }
+}
+
+void MemoryLimit::track_due_job(Session& session, const Command& command,
+                                const Request& request) const {
+  if (request.access != Request::Access::kWrite || pool_of(session.keyspace).id() == kSharedPool) {
+    return;
+  }
+  if (request.is_forwarded()) {  // its lane reports what a script took, and passes on a push
+    session.has_due_job |= !is_script(command) && may_take_due_job(command, nullptr);
+    return;
+  }
+  const bool is_local = request.kind == Request::Kind::kOrderedWrite && request.partition;
+  const auto* const replica = is_local ? deps_.partitions.find(*request.partition) : nullptr;
+  const bool has_table = replica != nullptr && !replica->is_locked();
+  if (may_take_due_job(command, has_table ? &replica->machine().table() : nullptr)) {
+    session.has_due_job = true;
+  } else if (is_push(cmd::spec_of(command))) {
+    session.has_due_job = false;
+  }
+}
+
+// Clients recognize the error by the text of Redis, so that comes first.
+Error MemoryLimit::refusal(KeyspaceId id) const {
+  const auto* const keyspace = metadata_.keyspaces().find(id);
+  const auto& pool = pool_of(id);
+  if (keyspace == nullptr || pool.bytes() == 0) {
+    return {ErrorCode::kOom, {}};
+  }
+  const bool is_own = pool.id() != kSharedPool;
+  return {ErrorCode::kOom,
+          fmt::format(
+              "{} Keyspace '{}' is at {} limit of {} bytes ({}); {}, or raise the limit with {}",
+              default_text(ErrorCode::kOom), keyspace->name, is_own ? "its own" : "the shared",
+              pool.bytes(), pool.policy().name, remedy_for(pool),
+              is_own ? fmt::format("KV.KEYSPACE ALTER {} maxmemory=SIZE", keyspace->name)
+                     : "CONFIG SET maxmemory SIZE")};
+}
+
+// Scripts that were written for the shared limit may compare the whole text with that of Redis.
+std::optional<Error> MemoryLimit::script_refusal(PartitionId id, std::uint64_t partition_bytes,
+                                                 unsigned percent) const {
+  const auto& pool = pool_of(id);
+  if (!pool.is_exhausted_at(id, partition_bytes, percent)) {
+    return std::nullopt;
+  }
+  const auto* const owner = pool.id() == kSharedPool ? nullptr : metadata_.keyspace_of(id);
+  return owner != nullptr ? refusal(owner->id) : Error{ErrorCode::kOom, {}};
+}
+
+Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
+  auto error = refusal(id);
+  return write.queued ? discarded_because_of(error) : error;
+}
+
+MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& write) {
+  auto& pool = *find(session.keyspace);
+  const auto& spec = write.spec;
+  if (KVORUM_MUTANT(kRefuseAllKeyspaces) && adds_data(pool, spec) && !pool.is_exhausted() &&
+      std::ranges::any_of(pools_, [](const auto& item) { return item.second->is_exhausted(); })) {
+    return Decision::kRefuse;
+  }
+  if (!pool.is_reached()) {
+    return Decision::kProceed;
+  }
+  const auto decision = decide_at_limit(pool, session, write);
+  const bool may_delete =
+      write.queued.has_value() ||
+      (!session.transaction.is_open() && (spec.has(cmd::kWrite) || may_write_in_script(spec)));
+  if (decision == Decision::kProceed && may_delete) {
+    pool.confirmation().forget(session.id);
+  }
+  return decision;
+}
+
+// The leader decides on a script when it sees the script's first write.
+MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Session& session,
+                                                   const Write& write) const {
+  const bool adds = write.queued ? adds_data(pool, *write.queued) : adds_data(pool, write.spec);
+  if (may_write_in_script(write.spec) ? pool.is_exhausted() : !adds) {
+    return Decision::kProceed;
+  }
+  if (!pool.is_exhausted()) {
+    return session.queue.empty() && !pool.must_wait() ? Decision::kProceed : Decision::kAwaitRoom;
+  }
+  if (is_decided_by_host(pool, session, write)) {
+    return Decision::kProceed;
+  }
+  const bool has_leader_check = leader_checks_growth(pool);
+  if (!write.queued && session.transaction.is_open() && (has_leader_check || pool.has_reserve())) {
+    return Decision::kProceed;  // EXEC decides on all its commands
+  }
+  const bool pushes_due_job = session.has_due_job && is_push(write.spec) && !write.is_once &&
+                              pool.id() != kSharedPool && !KVORUM_MUTANT(kNoQueueReserve);
+  auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
+                               : write.reserve_needed();
+  // Jobs that wait in a sorted set leave 1% of the limit for the pushes of those that are due.
+  if (needed && write.spec.group == cmd::Group::kZset && !write.is_once) {
+    *needed += pool.bytes() / 100;
+  }
+  const bool uses_reserve = pushes_due_job || (needed && pool.has_reserve());
+  const bool fits = uses_reserve && pool.fits_below_ceiling(*needed);
+  const bool is_confirmed =
+      pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize);
+  if (has_leader_check && (write.queued || (write.is_once && needed))) {
+    // The leader sees all deletions only in its own partition.
+    return fits || is_confirmed || pool.by_partition().size() == 1 ? Decision::kProceed
+                                                                   : Decision::kAwaitSize;
+  }
+  if (uses_reserve && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
+    if (fits) {
+      return Decision::kProceed;
+    }
+    // The writes in flight may be those of producers, which the leader is about to refuse.
+    if (pool.may_fit_after_writes(*needed) &&
+        deps_.runtime.now().mono - write.arrived < pool.confirmation().timeout()) {
+      pool.confirmation().forget(session.id);
+      return Decision::kAwaitSize;
+    }
+  }
+  return is_confirmed ? Decision::kRefuse : Decision::kAwaitSize;
+}
+
+// Whether transactions, and a worker's commands under KV.ONCE, are checked by their effect.
+bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
+  return pool.id() != kSharedPool && !pool.evicts_any_key();
+}
+
+// The host's ReadIndex round also sees a deletion that a follower has acknowledged before its
+// leader applied it. The leader's report does not.
+bool MemoryLimit::is_decided_by_host(const MemoryPool& pool, const Session& session,
+                                     const Write& write) const {
+  const auto& partitions = pool.by_partition();
+  const bool is_forwarded = write.queued.has_value() || (!session.transaction.is_open() &&
+                                                         write.spec.handler == Handler::kData &&
+                                                         write.spec.group != cmd::Group::kScript);
+  return is_forwarded && !write.is_once && partitions.size() == 1 &&
+         deps_.partitions.find(partitions.begin()->first) == nullptr;
+}
+
+Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Instant arrived) {
+  const bool is_numbered = is_once(command.op);
+  const auto unwrapped = is_numbered ? decoded(command.args[0]) : Command();
+  const auto& inner = is_numbered ? unwrapped : command;
+  const Write write{cmd::spec_of(inner),
+                    is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt,
+                    {inner.args.data(), inner.args.size()},
+                    is_numbered,
+                    arrived,
+                    [&] { return reserve_needed(command); }};
+  const auto decision = decide(lane, write);
+  if (decision == Decision::kRefuse) {
+    return tl::unexpected(refusal(lane.keyspace, write));
+  }
+  if (decision == Decision::kAwaitSize && !has_writes_in_progress(lane)) {
+    find(lane.keyspace)->confirmation().request(lane.id);
+  }
+  return decision == Decision::kProceed;
+}
+
+Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec,
+                                      const Invocation& call, Instant arrived) {
+  const auto& transaction = session.transaction;
+  const bool executes =
+      spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
+  const auto args = call.innermost().args;
+  const auto needed = [&] {
+    return executes ? reserve_needed_by_transaction(transaction.commands)
+                    : reserve_needed(spec, args);
+  };
+  const Write write{spec,
+                    executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
+                    args.subspan(1),
+                    call.is_once_write(),
+                    arrived,
+                    std::cref(needed)};
+  const auto decision = decide(session, write);
+  if (decision == Decision::kProceed) {
+    return nullptr;
+  }
+  if (decision == Decision::kRefuse) {
+    return tl::unexpected(refusal(session.keyspace, write));
+  }
+  const auto& pool = find(session.keyspace);
+  // The copy of `pool` keeps the gate alive if the limit is removed meanwhile.
+  const auto on_timeout = [this, pool, id = session.keyspace] { return refusal(id); };
+  return decision == Decision::kAwaitRoom
+             ? pool->gate().hold(call.args(), on_timeout)
+             : pool->confirmation().hold(session.id, call.args(), arrived, on_timeout);
+}
+
+}  // namespace kvorum::node

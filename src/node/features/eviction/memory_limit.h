@@ -1,0 +1,98 @@
+// maxmemory: the pool of each ordered keyspace, and what happens to writes at a pool's limit.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "commands/prefixes.h"
+#include "node/base/cluster/metadata.h"
+#include "node/base/runtime.h"
+#include "node/base/session/request.h"
+#include "node/base/session/session.h"
+#include "node/features/eviction/memory_pool.h"
+#include "node/replication/ordered/group_directory.h"
+#include "node/replication/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class MemoryLimit {
+ public:
+  using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
+
+  MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata);
+
+  // Takes the other limits from the keyspace table.
+  void configure(std::uint64_t shared_bytes, const EvictionPolicy& shared_policy);
+  // Whether any pool has a limit.
+  bool is_on() const { return is_on_; }
+  const Pools& pools() const { return pools_; }
+  const MemoryPool& shared() const { return *shared_; }
+  // The shared pool, for all that have no limit of their own.
+  const MemoryPool& pool_of(PartitionId id) const { return *find(id); }
+  const MemoryPool& pool_of(KeyspaceId id) const { return *find(id); }
+
+  // Measures the partitions that may have changed, and resumes the writes that waited. Must be
+  // called in every iteration while is_on().
+  void drain();
+  // Measures for a report, and also finds the changes that no iteration has measured.
+  void refresh_all();
+  MemoryPool::Usage total() const;
+  MemoryPool::Usage usage_of(const Keyspace& keyspace) const;
+  // Whether a limit and a policy apply to it, and this node's replicas have candidates.
+  bool can_evict(KeyspaceId id) const;
+
+  // This node's writes count from when they are dispatched. It also sets kLimitsGrowth.
+  void on_dispatched(Command& command, Request& request) {
+    if (is_on_) {
+      count_write(command, request);
+    }
+  }
+  // Maintains Session::has_due_job.
+  void on_write(Session& session, const Command& command, const Request& request) const {
+    if (is_on_) {
+      track_due_job(session, command, request);
+    }
+  }
+  // Whether any pool is at its limit.
+  bool is_reached() const { return is_reached_; }
+  // For a command in an ordered keyspace while a limit is reached. Returns null to let it
+  // proceed, a request that holds it until keys are evicted or the size is confirmed, or the error
+  // kOom.
+  Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, const Invocation& call,
+                           Instant arrived);
+  // The same for a forwarded command: false if it has to wait.
+  Result<bool> admit(const Session& lane, const Command& command, Instant arrived);
+  // For kv::Options::memory_refusal.
+  std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes,
+                                      unsigned percent) const;
+  // For a write that cannot wait, or has waited too long.
+  Error refusal(KeyspaceId id) const;
+
+ private:
+  struct Write;
+  enum class Decision : std::uint8_t { kProceed, kAwaitRoom, kAwaitSize, kRefuse };
+
+  const std::shared_ptr<MemoryPool>& find(PartitionId id) const;
+  const std::shared_ptr<MemoryPool>& find(KeyspaceId id) const;
+  Decision decide(const Session& session, const Write& write);
+  Decision decide_at_limit(MemoryPool& pool, const Session& session, const Write& write) const;
+  bool is_decided_by_host(const MemoryPool& pool, const Session& session, const Write& write) const;
+  bool leader_checks_growth(const MemoryPool& pool) const;
+  Error refusal(KeyspaceId id, const Write& write) const;
+  void refresh();
+  void count_write(Command& command, Request& request);
+  void track_due_job(Session& session, const Command& command, const Request& request) const;
+  void measure_all();
+
+  SizeConfirmation::Deps deps_;
+  const Metadata& metadata_;
+  std::shared_ptr<MemoryPool> shared_;
+  Pools pools_;  // includes the shared one
+  bool is_on_ = false;
+  bool is_reached_ = false;
+  std::optional<std::uint64_t> measured_revision_;  // of the set of partitions and the reports
+};
+
+}  // namespace kvorum::node

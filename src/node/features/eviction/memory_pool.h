@@ -1,0 +1,125 @@
+// The partitions under one maxmemory limit: those of a keyspace with its own, or all the others.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "kv/storage/table.h"
+#include "model/keyspaces/eviction_policy.h"
+#include "node/base/runtime.h"
+#include "node/base/session/command_gate.h"
+#include "node/features/eviction/pending_writes.h"
+#include "node/features/eviction/size_confirmation.h"
+#include "node/replication/ordered/group_directory.h"
+#include "node/replication/ordered/partitions.h"
+
+namespace kvorum::node {
+
+// The first partition of a keyspace with its own limit, which no later keyspace can have.
+using PoolId = PartitionId;
+inline constexpr PoolId kSharedPool{};
+
+// Feeds cannot be evicted, so those of a keyspace may use only a quarter of its limit.
+inline constexpr std::uint64_t kMaxmemoryPerFeedByte = 4;
+
+class MemoryPool {
+ public:
+  struct Usage {
+    std::uint64_t bytes = 0;
+    std::size_t keys = 0;
+    std::size_t candidates = 0;    // keys that the policy may evict
+    std::uint64_t feed_limit = 0;  // the sum of the feeds' MAXBYTES
+
+    // An estimate, under a volatile policy.
+    std::uint64_t evictable_bytes() const {
+      return bytes / std::max<std::size_t>(keys, 1) * candidates;
+    }
+    Usage& operator+=(const Usage& other);
+  };
+
+  MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWrites pending);
+
+  PoolId id() const { return id_; }
+  void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
+  void set_policy(const EvictionPolicy& policy) { policy_ = policy; }
+  std::uint64_t bytes() const { return bytes_; }  // 0: no limit
+  std::uint64_t percent(std::uint64_t part) const { return bytes_ - bytes_ / 100 * (100 - part); }
+  const EvictionPolicy& policy() const { return policy_; }
+  bool evicts_any_key() const {
+    return policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
+  }
+
+  const Usage& total() const { return total_; }
+  const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
+  Usage usage_of(PartitionId id) const;
+  // Whether some of the sizes may come from reports.
+  bool is_distributed() const { return is_distributed_; }
+  // The pool must have a partition.
+  PartitionId largest() const;
+
+  // Removes all partitions, and returns them.
+  std::map<PartitionId, Usage> take_partitions();
+  // Takes the size from the report if there is one.
+  void add_partition(PartitionId id, Usage known, const GroupReport* report);
+  // Otherwise its size comes from its leader's reports.
+  static bool is_measured_locally(const Partition& partition);
+  void measure(const Partition& partition);
+
+  // Each refresh passes all partitions with work to note_writes(). Its end resumes held writes.
+  void begin_refresh();
+  void note_writes(Partition& partition);
+  void end_refresh(const Partitions& partitions);
+
+  const PendingWrites& pending() const { return pending_; }
+  void on_dispatched(const Command& command, Request& request);
+  bool is_reached() const { return bytes_ != 0 && expected_bytes() >= full_at(); }
+  bool is_exhausted() const {
+    return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
+  }
+  // The same if the partition had this size, and the limit were scaled by `percent`.
+  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes, unsigned percent) const;
+  // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
+  bool must_wait() const {
+    return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
+  }
+  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h).
+  bool has_reserve() const;
+  // Counts the writes in flight.
+  bool fits_below_ceiling(std::uint64_t added_bytes) const {
+    return is_below_ceiling(expected_bytes() + added_bytes);
+  }
+  // Whether there are writes in flight, and it fits if they add nothing.
+  bool may_fit_after_writes(std::uint64_t added_bytes) const {
+    return is_writing_ && is_below_ceiling(total_.bytes + added_bytes);
+  }
+  CommandGate& gate() { return gate_; }
+  SizeConfirmation& confirmation() { return confirmation_; }
+
+ private:
+  // A limit in which no key fits is reached even without data. Applications test OOM that way.
+  std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
+  std::uint64_t expected_bytes() const {
+    return total_.bytes + std::max(pending_.bytes(), outbox_bytes_);
+  }
+  bool is_below_ceiling(std::uint64_t size) const;
+  std::size_t candidates(const Usage& partition, std::size_t expiring) const;
+
+  Runtime& runtime_;
+  PoolId id_;
+  std::uint64_t bytes_ = 0;
+  EvictionPolicy policy_;
+  Usage total_;
+  PendingWrites pending_;
+  std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
+  bool is_writing_ = false;
+  bool is_distributed_ = false;
+  Instant holds_queue_until_ = Instant::min();
+  std::map<PartitionId, Usage> by_partition_;
+  mutable std::optional<PartitionId> largest_;
+  CommandGate gate_;
+  SizeConfirmation confirmation_;
+};
+
+}  // namespace kvorum::node

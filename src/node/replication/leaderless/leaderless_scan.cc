@@ -1,0 +1,175 @@
+// The reads of leaderless keyspaces that walk many rows.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/checksum.h"
+#include "kv/base/glob.h"
+#include "kv/base/kept_reply.h"
+#include "kv/machine/machine.h"
+#include "model/keyspaces/partitions.h"
+#include "model/levels/receipt.h"
+#include "node/replication/leaderless/leaderless_reply.h"
+#include "node/replication/leaderless/merge_replies.h"
+#include "node/replication/leaderless/merge_values.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr int kHashBits = 48;  // of a cursor
+constexpr std::uint64_t kEnd = std::uint64_t{1} << kHashBits;
+
+// Whether the key exists, and has the type that a SCAN asks for.
+bool is_listed(const dynamo::Row& row, bool merges, const Command& command, WallMs now) {
+  return std::any_of(row.siblings.begin(), row.siblings.end(), [&](const dynamo::Sibling& sibling) {
+    const auto type = merges ? kv_type_of(dynamo::type_of(sibling)) : kv::Type::kString;
+    return !sibling.gone(now) && (command.op != Op::kScan || command.flags == 0 ||
+                                  command.flags == static_cast<unsigned>(type) + 1);
+  });
+}
+
+kv::Glob pattern_of(const Command& command) {
+  return kv::Glob(command.args.empty() ? ByteView("*") : command.args[0]);
+}
+
+// What SCAN or KV.DUMP tells of the next rows.
+struct Found {
+  std::size_t seen = 0;   // rows looked at
+  std::size_t bytes = 0;  // of keys, and of values where they are told
+  std::size_t count = 0;
+  Bytes rows;               // recorded
+  std::vector<Bytes> cold;  // keys whose values should be told, and are on the disk alone
+  std::uint64_t next = 0;   // the cursor; 0: at the end
+};
+
+// The rows of one range of the table's last level. Whole ranges, so that no key is told twice or
+// left out whatever comes and goes meanwhile.
+void look_at(const dynamo::Table& table, bool merges, std::uint64_t range, const Command& command,
+             WallMs now, Found& found) {
+  const auto pattern = pattern_of(command);
+  kv::ReplyRecorder reply(found.rows);
+  table.each({dynamo::Table::kDepth, static_cast<std::uint32_t>(range)},
+             [&](const std::string& key, const dynamo::Row& row) {
+               ++found.seen;
+               found.bytes += key.size();
+               if (command.op == Op::kDump) {
+                 ++found.count;
+                 if (row.cold()) {
+                   found.cold.push_back(key);
+                 }
+                 reply.array(2);
+                 reply.bulk(key);
+                 if (merges && !row.cold()) {
+                   found.bytes += reply_merge_record(table, key, false, reply);
+                   return true;
+                 }
+                 reply_siblings(row, reply);
+                 for (const auto& sibling : row.siblings) {
+                   found.bytes += sibling.value.size();
+                 }
+               } else if (is_listed(row, merges, command, now) && pattern.matches(key)) {
+                 ++found.count;
+                 reply.bulk(key);
+               }
+               return true;
+             });
+}
+
+// SCAN goes on from one partition to the next, as long as they are here. `alone`: it ends with the
+// cursor's own.
+Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& command, bool alone,
+           WallMs now) {
+  constexpr std::size_t kBytes = std::size_t{1} << 20;
+  constexpr std::uint64_t kRanges = std::uint64_t{1} << (4 * dynamo::Table::kDepth);
+  static_assert(dynamo::Table::kFanOut == 16);
+  const auto wanted =
+      static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kv::kScanRows));
+  auto ordinal = scan_ordinal(command);
+  auto range = static_cast<std::uint64_t>(command.number) & (kEnd - 1);
+  Found found;
+  while (ordinal < keyspace.partitions && found.seen < wanted && found.bytes < kBytes) {
+    const auto* table = core.table(partitions_of(keyspace)[ordinal]);
+    if (table == nullptr) {  // who holds it goes on
+      ordinal = alone ? keyspace.partitions : ordinal;
+      break;
+    }
+    for (; range < kRanges && found.seen < wanted && found.bytes < kBytes; ++range) {
+      look_at(*table, keyspace.conflict == Conflict::kMerge, range, command, now, found);
+    }
+    if (range >= kRanges) {
+      ordinal = alone ? keyspace.partitions : ordinal + 1;
+      range = 0;
+    }
+  }
+  found.next = ordinal < keyspace.partitions ? std::uint64_t{ordinal} << kHashBits | range : 0;
+  return found;
+}
+
+void reply_found(const Found& found, ReplyWriter& reply) {
+  reply.array(2);
+  reply.bulk(std::to_string(found.next));
+  reply.array(found.count);
+  kv::replay_own(found.rows, reply);
+}
+
+}  // namespace
+
+void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& partitions,
+                  ReplyWriter& reply) {
+  std::uint64_t sum = 0;
+  for (const auto partition : partitions) {
+    const auto* table = core.table(partition);
+    sum += table != nullptr ? table->digest() : 0;
+  }
+  reply.bulk(fmt::format("{:016x}", sum));
+}
+
+void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector) {
+  reply.array(row.siblings.size());
+  for (const auto& sibling : row.siblings) {
+    reply.array(with_vector ? 5 : 4);
+    reply.bulk(sibling.value);
+    reply.bulk(to_string(sibling.dot));
+    reply.integer(sibling.deadline ? sibling.deadline->value() : -1);
+    reply.bulk(sibling.deleted ? "deleted" : "live");
+    if (with_vector) {
+      reply.array(row.context.seen().size());
+      for (const auto& seen : row.context.seen()) {
+        reply.bulk(to_string(Dot{seen.replica, seen.counter}));
+      }
+    }
+  }
+}
+
+std::uint32_t scan_ordinal(const Command& command) {
+  return static_cast<std::uint32_t>(static_cast<std::uint64_t>(command.number) >> kHashBits);
+}
+
+std::uint64_t scan_cursor(std::uint32_t ordinal) { return std::uint64_t{ordinal} << kHashBits; }
+
+std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key) {
+  const auto ordinal = keyspace.ordinal(keyspace.partition_of(slot_of(key)));
+  return scan_cursor(static_cast<std::uint32_t>(ordinal)) |
+         dynamo::Table::range_of(dynamo::Table::hash_of(key), dynamo::Table::kDepth).number;
+}
+
+void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
+               WallMs now, ReplyWriter& reply) {
+  reply_found(scan(core, keyspace, command, false, now), reply);
+}
+
+std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
+                             PartitionId partition, Command command, WallMs now,
+                             ReplyWriter& reply) {
+  if (command.number == 0) {
+    const std::uint64_t ordinal = partition.value() - keyspace.first_partition.value();
+    command.number = static_cast<std::int64_t>(ordinal << kHashBits);
+  }
+  auto found = scan(core, keyspace, command, true, now);
+  if (found.cold.empty()) {
+    reply_found(found, reply);
+  }
+  return std::move(found.cold);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,19 @@
+#include "node/replication/leaderless/module.h"
+
+namespace kvorum::node {
+
+LeaderlessModule::LeaderlessModule(const Deps& deps)
+    : replica(deps.runtime.options(), deps.cluster.membership, deps.runtime.client_id()),
+      fencing({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
+               deps.cluster.clock, deps.cluster.registration, replica}),
+      tokens(deps.runtime, deps.cluster.membership, deps.cluster.clock, deps.cluster.keyspaces,
+             replica),
+      operations{deps.runtime, deps.sessions, deps.cluster.clock, deps.cluster.keyspaces,
+                 replica,      tokens,        deps.scripts,       fencing},
+      coordinator({deps.runtime, deps.sessions, deps.pipeline, deps.meta, deps.cluster.clock,
+                   deps.cluster.keyspaces, replica}) {
+  auto& handlers = deps.handlers;
+  coordinator.bind(handlers);
+}
+
+}  // namespace kvorum::node

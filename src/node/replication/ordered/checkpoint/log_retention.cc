@@ -1,0 +1,71 @@
+#include "node/replication/ordered/checkpoint/log_retention.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+
+namespace kvorum::node {
+namespace {
+
+// A follower needs all entries that are written while it receives a snapshot.
+constexpr std::uint64_t kTransferLogFactor = 16;
+
+}  // namespace
+
+Result<void> LogRetention::open(const store::Store& store) {
+  const auto extent = store.log(state_.id);
+  if (!extent) {
+    return tl::unexpected(extent.error());
+  }
+  const auto applied = state_.machine->applied();
+  const auto behind = [&](Index index) {
+    return store.log_bytes(state_.id, index.next(), applied);
+  };
+  log_bytes_ = behind(extent->base);
+  if (extent->base < applied) {
+    marks_.push_back({extent->base, extent->base_term, 0});
+  }
+  if (log_bytes_ > runtime_.options().log_keep_bytes) {
+    auto last = extent->base;  // that has so much behind it
+    for (auto end = applied; last.next() < end;) {
+      const Index middle(last.value() + (end - last) / 2);
+      (behind(middle) >= runtime_.options().log_keep_bytes ? last : end) = middle;
+    }
+    const auto term = store.term_at(state_.id, last);
+    if (!term) {
+      return tl::unexpected(term.error());
+    }
+    marks_.push_back({last, *term, log_bytes_ - behind(last)});
+  }
+  on_checkpoint();
+  return {};
+}
+
+void LogRetention::trim_log_cache(raft::Raft& raft) {
+  const auto limit = memory_.plan().log_cache_bytes;
+  const auto excess = log_cache_.total() - std::min(log_cache_.total(), limit);
+  const auto keep = log_cache_.bytes() - std::min(log_cache_.bytes(), excess);
+  log_cache_.set(raft.trim_window(log_cache_.should_shrink(limit) ? keep : limit));
+}
+
+std::optional<raft::Compacted> LogRetention::compact(Index durable, store::Batch& batch) {
+  const auto factor = runtime_.now().mono < transfer_until_ ? kTransferLogFactor : 1;
+  const auto keep = disk_.is_low() ? 0 : factor * runtime_.options().log_keep_bytes;
+  std::size_t cut = 0;
+  for (std::size_t i = 1; i < marks_.size(); ++i) {
+    if ((marks_[i].applied <= durable || KVORUM_MUTANT(kTruncateEarly)) &&
+        log_bytes_ - marks_[i].log_bytes >= keep) {
+      cut = i;
+    }
+  }
+  if (cut == 0) {
+    return std::nullopt;
+  }
+  const auto& mark = marks_[cut];
+  batch.operations.push_back(store::CompactLog{state_.id, mark.applied.next(), mark.term});
+  const raft::Compacted compacted{mark.applied.next(), mark.term};
+  marks_.erase(marks_.begin(), marks_.begin() + static_cast<std::ptrdiff_t>(cut));
+  return compacted;
+}
+
+}  // namespace kvorum::node

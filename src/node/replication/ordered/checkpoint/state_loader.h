@@ -1,0 +1,66 @@
+// Loads the checkpoint that a snapshot or a repair has stored, a slice in each iteration.
+//
+// It first frees the keys of the old state, so a node never holds two key tables of a partition.
+// The caller keeps that state locked meanwhile. Group 0 is small and never locked, so it keeps its
+// keys.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "kv/machine/machine.h"
+#include "node/base/disk.h"
+#include "node/base/resources/memory_budget.h"
+#include "node/base/runtime.h"
+#include "node/replication/ordered/applied_state.h"
+#include "node/replication/ordered/checkpoint/checkpoint_copy.h"
+
+namespace kvorum::node {
+
+class StateLoader {
+ public:
+  // The checkpoint must be on disk.
+  StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedState& state,
+              CopiedCheckpoint checkpoint, Output& out);
+
+  void on_read(CursorDone done);
+  // Does one slice. Stops the node if the disk returns other records than it was given.
+  void advance(Output& out);
+  // Whether the next slice needs no answer from the disk.
+  bool has_work() const { return is_freeing_ || arrived_ || !records_.empty(); }
+  bool is_done() const { return is_done_; }
+  std::unique_ptr<kv::Machine> take() { return std::move(machine_); }
+
+  // Committed entries wait in memory until the load has ended.
+  void on_committed(const Entry& entry) { waiting_bytes_ += entry.byte_size(); }
+  bool accepts_entries() const;
+  const kv::Machine& machine() const { return *machine_; }
+  std::size_t memory_bytes() const { return machine_->memory_bytes() + waiting_bytes_; }
+  // The freed keys keep their share of the limit.
+  std::size_t key_bytes() const { return std::max(old_key_bytes_, machine_->key_bytes()); }
+  std::uint64_t loaded_bytes() const { return loaded_bytes_; }
+  std::uint64_t total_bytes() const { return checkpoint_.bytes; }
+
+ private:
+  void read_on(CursorDone done, Output& out);
+  bool load_records();
+
+  Runtime& runtime_;
+  const MemoryBudget& memory_;
+  AppliedState& state_;
+  CopiedCheckpoint checkpoint_;
+  std::uint64_t id_;  // of its jobs
+  std::unique_ptr<kv::Machine> machine_;
+  std::size_t old_key_bytes_;
+  std::uint64_t loaded_bytes_ = 0;
+  std::optional<CursorDone> arrived_;
+  Bytes records_;  // they are loaded while the disk reads the next ones
+  std::size_t waiting_bytes_ = 0;
+  bool is_freeing_ = false;
+  bool has_all_records_ = false;
+  bool is_done_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,318 @@
+#include "node/replication/query/listing.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/checksum.h"
+#include "base/parse.h"
+#include "commands/arguments.h"
+#include "kv/base/kept_reply.h"
+#include "model/keyspaces/partitions.h"
+#include "node/replication/leaderless/leaderless_reply.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint32_t kListedPartitions = 16;  // in one step
+constexpr std::size_t kVerifiedKeys = 128;       // in one step
+constexpr std::uint64_t kListingEnd = UINT64_MAX;
+constexpr int kListingStages = 3;
+
+// One key for each of `count` partitions. The keys need not exist.
+std::vector<Bytes> probe_keys(const Keyspace& keyspace, std::uint32_t first, std::size_t count) {
+  std::vector<Bytes> keys(count);
+  for (std::uint64_t number = 0; count > 0; ++number) {
+    auto key = fmt::format("\xff{}", number);
+    const std::size_t ordinal = keyspace.ordinal(keyspace.partition_of(slot_of(key)));
+    if (ordinal >= first && ordinal - first < keys.size() && keys[ordinal - first].empty()) {
+      keys[ordinal - first] = std::move(key);
+      --count;
+    }
+  }
+  return keys;
+}
+
+std::vector<NodeId> replicas_that_answered(const dynamo::Result& read) {
+  auto nodes = read.asked;
+  if (read.acks > nodes.size()) {
+    nodes.push_back(read.coordinator);
+  }
+  std::sort(nodes.begin(), nodes.end());
+  return nodes;
+}
+
+ByteView take_recorded_string(Reader& reader, bool& valid) {
+  const auto value = kv::take_recorded_value(reader);
+  valid = valid && reader.ok() && value.starts_with('$');
+  return valid ? kv::recorded_bulk(value) : ByteView();
+}
+
+}  // namespace
+
+Listing::Listing(const ScatterRead::Deps& scans, const LeaderlessOperation::Deps& reads,
+                 const Terms& terms)
+    : DataRequest(Kind::kOther, Access::kRead, terms), scans_(scans), reads_(reads) {
+  timeout = kListingStages * scans.runtime.options().request_timeout;
+}
+
+Result<void> Listing::start(Session& session, const Command& command) {
+  if (auto sure = reads_.fencing.check_doubt(); !sure) {  // since it was routed
+    return sure;
+  }
+  if (saved_command.empty()) {
+    encode(command, saved_command);
+  }
+  conn_ = session.id;
+  find_quorum(session);
+  return {};
+}
+
+bool Listing::ready(Session& session) {
+  while (stage_ != Stage::kDone && (is_reading() ? reads_.leaderless.requests().done(read_id_)
+                                                 : scans_.queries.settled(session.id))) {
+    if (auto advanced = advance(session); !advanced) {
+      scans_.queries.take(session.id);
+      failure_ = std::move(advanced.error());
+      stage_ = Stage::kDone;
+    }
+    scans_.runtime.continue_at_once();
+  }
+  return stage_ == Stage::kDone;
+}
+
+Result<void> Listing::advance(Session& session) {
+  if (stage_ == Stage::kScan) {
+    return merge_scans(session);
+  }
+  auto& requests = reads_.leaderless.requests();
+  const auto& reads = requests.request(read_id_);
+  Result<void> result;
+  if (scans_.keyspaces.of(session) == nullptr) {
+    result = tl::unexpected(scans_.keyspaces.missing());
+  } else if (stage_ == Stage::kFindQuorum) {
+    result = begin_scan(session, reads);
+    stage_ = Stage::kScan;
+  } else {
+    result = remove_deleted(session, reads);
+    stage_ = Stage::kDone;
+  }
+  requests.forget(read_id_);
+  return result;
+}
+
+void Listing::read(Session& session, const Command& exists) {
+  // Only a read with a token reports which replicas have answered.
+  const dynamo::Token no_session;
+  Counts counts;
+  counts.r = terms_.met.r;
+  counts.share = share_in(terms_);
+  counts.since = terms_.in_session ? &session.leaderless.token : &no_session;
+  auto& requests = reads_.leaderless.requests();
+  read_id_ = requests.begin(session.id, *scans_.keyspaces.of(session), exists, counts, std::nullopt,
+                            reads_.clock.now());
+  ++session.leaderless.open_reads;
+  session.leaderless.open_remote += requests.request(read_id_).remote ? 1 : 0;
+}
+
+void Listing::find_quorum(Session& session) {
+  const auto& keyspace = *scans_.keyspaces.of(session);
+  const auto first = scan_ordinal(decoded(saved_command));
+  const auto keys = probe_keys(
+      keyspace, first, std::min<std::size_t>(keyspace.partitions - first, kListedPartitions));
+  Command exists;
+  exists.op = Op::kExists;
+  exists.args.assign(keys.begin(), keys.end());
+  stage_ = Stage::kFindQuorum;
+  read(session, exists);
+}
+
+// A SCAN continues into the next partitions, which counts while the same replicas answer for them.
+Result<void> Listing::begin_scan(Session& session, const CoreRequests::Progress& probes) {
+  const auto& keyspace = *scans_.keyspaces.of(session);
+  const auto command = decoded(saved_command);
+  if (const auto failed = failure_of(command, {probes.results.data(), 1})) {
+    return tl::unexpected(*failed);
+  }
+  replicas_ = replicas_that_answered(probes.results.front());
+  auto ordinal = scan_ordinal(command);
+  terms_.partition = partitions_of(keyspace)[ordinal];
+  for (const auto& probe : probes.results) {
+    if (probe.ended != dynamo::Ended::kDone || replicas_that_answered(probe) != replicas_) {
+      break;
+    }
+    refilling_ = refilling_ || probe.refilling;
+    ++ordinal;
+  }
+  end_ = ordinal < keyspace.partitions ? scan_cursor(ordinal) : kListingEnd;
+  const auto self = scans_.runtime.self();
+  for (const auto node : replicas_) {
+    if (node != self) {
+      scans_.queries.ask(session.id,
+                         Query{self, node, 0, keyspace.id, {terms_.partition}, saved_command});
+    }
+  }
+  check_.set(scans_.runtime.now().mono + kProbeInterval);
+  if (!has_node(replicas_, self)) {
+    return {};
+  }
+  return scans_.reader.check_held(keyspace, {terms_.partition}).and_then([&] {
+    Bytes recorded;
+    kv::ReplyRecorder recorder(recorded);
+    scans_.reader.read(keyspace, {terms_.partition}, command, recorder);
+    return add_scan(keyspace, self, recorded);
+  });
+}
+
+// A frozen replica keeps its connection, so nothing else would end the wait before the timeout.
+void Listing::check_replicas() {
+  if (stage_ != Stage::kScan || has_retried_ || scans_.queries.settled(conn_)) {
+    return;
+  }
+  const auto is_reachable = [this](NodeId node) { return scans_.health.is_reachable(node); };
+  if (std::ranges::all_of(replicas_, is_reachable)) {
+    check_.set(scans_.runtime.now().mono + kProbeInterval);
+  } else {
+    scans_.queries.give_up(conn_);
+    scans_.runtime.wake(conn_);
+  }
+}
+
+Result<void> Listing::merge_scans(Session& session) {
+  for (const auto& asked : scans_.queries.take(session.id)) {
+    const auto& answer = *asked.answer;
+    if (answer.refused && !std::exchange(has_retried_, true)) {  // it may have just stopped
+      keys_.clear();
+      key_bytes_ = 0;
+      find_quorum(session);
+      return {};
+    }
+    if (answer.refused) {
+      return fail(*answer.refused, "node {}: {}", answer.from.value(), answer.reply);
+    }
+    if (auto added = add_scan(*scans_.keyspaces.of(session), answer.from, answer.reply); !added) {
+      return added;
+    }
+  }
+  limit_keys();
+  Command exists;
+  exists.op = Op::kExists;
+  for (const auto& [key, holders] : keys_) {
+    if (holders < replicas_.size()) {
+      exists.args.emplace_back(key.second);
+    }
+  }
+  stage_ = exists.args.empty() ? Stage::kDone : Stage::kVerify;
+  if (stage_ == Stage::kVerify) {
+    read(session, exists);
+  }
+  return {};
+}
+
+Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded) {
+  Reader reader(recorded);
+  bool valid = kv::take_recorded_array(reader) == 2;
+  const auto cursor = parse_number<std::uint64_t>(take_recorded_string(reader, valid));
+  for (auto count = kv::take_recorded_array(reader); valid && count > 0; --count) {
+    const auto key = take_recorded_string(reader, valid);
+    key_bytes_ += ++keys_[{scan_cursor(keyspace, key), Bytes(key)}] == 1 ? key.size() : 0;
+  }
+  if (!valid || !cursor || !reader.done()) {
+    return fail(ErrorCode::kGeneric, "node {}: a malformed answer", node.value());
+  }
+  end_ = std::min(end_, *cursor == 0 ? kListingEnd : *cursor);
+  return {};
+}
+
+// Ends the step before it exceeds COUNT or kVerifiedKeys. Keys with the same cursor stay together.
+void Listing::limit_keys() {
+  const auto wanted = static_cast<std::size_t>(decoded(saved_command).number2);
+  std::size_t count = 0;
+  std::size_t disputed = 0;
+  for (const auto& [key, holders] : keys_) {
+    disputed += holders < replicas_.size() ? 1 : 0;
+    if ((++count > wanted || disputed > kVerifiedKeys) && key.first > keys_.begin()->first.first) {
+      end_ = std::min(end_, key.first);
+      break;
+    }
+  }
+  keys_.erase(keys_.lower_bound({end_, Bytes()}), keys_.end());
+}
+
+Result<void> Listing::remove_deleted(const Session& session, const CoreRequests::Progress& reads) {
+  if (const auto failed =
+          failure_of(decoded(saved_command), {reads.results.data(), reads.results.size()})) {
+    return tl::unexpected(*failed);
+  }
+  const bool merges = scans_.keyspaces.of(session)->conflict == Conflict::kMerge;
+  const auto now = scans_.tokens.time_of(session, terms_);
+  auto result = reads.results.begin();
+  for (auto key = keys_.begin(); key != keys_.end();) {
+    bool exists = key->second >= replicas_.size();
+    if (!exists) {
+      exists = merges ? result->existed : look(result->row, now).count > 0;
+      ++result;
+    }
+    key = exists ? std::next(key) : keys_.erase(key);
+  }
+  return {};
+}
+
+void Listing::reply(Session& session) {
+  auto& reply = scans_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  auto& receipt = session.receipt;
+  receipt = this->receipt();
+  receipt.leaderless = true;
+  receipt.coordinator = scans_.runtime.self();
+  receipt.path = replicas_ == std::vector{receipt.coordinator} ? Path::kLocal : Path::kCoordinator;
+  receipt.replicas = static_cast<std::uint8_t>(replicas_.size());
+  receipt.refilling = refilling_;
+  session.leaderless.context.clear();
+  session.leaderless.waited_for.clear();
+  if (failure_) {
+    receipt.outcome = outcome_of(failure_->code);
+    receipt.path = Path::kNone;
+    reply.error(*failure_);
+  } else {
+    reply.array(2);
+    reply.bulk(std::to_string(end_ == kListingEnd ? 0 : end_));
+    reply.array(keys_.size());
+    for (const auto& [key, holders] : keys_) {
+      reply.bulk(key.second);
+    }
+  }
+  if (terms_.with_receipt) {
+    scans_.tokens.reply_receipt(session, reply);
+  }
+}
+
+// The core applies its own timeout to a read.
+std::optional<Error> Listing::cancel(Session& session) {
+  if (stage_ == Stage::kScan) {
+    has_retried_ = true;
+    scans_.queries.give_up(session.id);
+  }
+  return std::nullopt;
+}
+
+// The coordinator forgets a read that completes later.
+void Listing::on_disconnect(Session& session) {
+  scans_.queries.take(session.id);
+  if (is_reading() && reads_.leaderless.requests().done(read_id_)) {
+    reads_.leaderless.requests().forget(read_id_);
+  }
+}
+
+std::optional<Error> Listing::on_keyspace_dropped(Session& session, bool started) {
+  if (started && is_reading()) {
+    return std::nullopt;
+  }
+  if (started) {
+    scans_.queries.take(session.id);
+  }
+  return scans_.keyspaces.missing();
+}
+
+}  // namespace kvorum::node

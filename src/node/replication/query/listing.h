@@ -1,0 +1,66 @@
+// One step of a listing in a leaderless keyspace: a SCAN that honours its consistency level.
+//
+// 1. It reads one key in each of the next partitions at that level. The replicas that answer form a
+//    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
+// 2. It sends the SCAN to those replicas, and merges their keys up to the lowest of their cursors.
+// 3. It reads each key that only some of them have, which may be new or deleted.
+//
+// If a replica refuses the SCAN or falls silent, the step starts again, once.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/replication/leaderless/operation.h"
+#include "node/replication/query/scatter_read.h"
+
+namespace kvorum::node {
+
+class Listing final : public DataRequest {
+ public:
+  Listing(const ScatterRead::Deps& scans, const LeaderlessOperation::Deps& reads,
+          const Terms& terms);
+
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
+  std::size_t held_bytes() const override { return key_bytes_; }
+  void on_disconnect(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+
+ private:
+  enum class Stage : std::uint8_t { kFindQuorum, kScan, kVerify, kDone };
+  using Keys = std::map<std::pair<std::uint64_t, Bytes>, std::size_t>;
+
+  bool is_reading() const { return stage_ == Stage::kFindQuorum || stage_ == Stage::kVerify; }
+  Result<void> advance(Session& session);
+  void read(Session& session, const Command& exists);
+  void find_quorum(Session& session);
+  Result<void> begin_scan(Session& session, const CoreRequests::Progress& probes);
+  void check_replicas();
+  Result<void> merge_scans(Session& session);
+  Result<void> add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded);
+  void limit_keys();
+  Result<void> remove_deleted(const Session& session, const CoreRequests::Progress& reads);
+
+  const ScatterRead::Deps& scans_;
+  const LeaderlessOperation::Deps& reads_;
+  ConnId conn_;
+  Timer check_{scans_.runtime.timers(), [this] { check_replicas(); }};
+  Stage stage_ = Stage::kFindQuorum;
+  std::uint64_t read_id_ = 0;  // in CoreRequests
+  std::vector<NodeId> replicas_;
+  bool refilling_ = false;
+  bool has_retried_ = false;
+  std::uint64_t end_ = 0;  // the cursor of the next step
+  Keys keys_;              // by cursor and name: how many replicas have it
+  std::size_t key_bytes_ = 0;
+  std::optional<Error> failure_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,81 @@
+// A read that combines the data of several nodes: KEYS, DBSIZE, SCAN, KV.DUMP and KV.DIGEST in
+// leaderless keyspaces, and KV.SEARCH in all.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "model/command.h"
+#include "model/keyspaces/keyspace.h"
+#include "model/reply.h"
+#include "node/base/cluster/keyspaces.h"
+#include "node/base/cluster/membership.h"
+#include "node/base/cluster/peer_health.h"
+#include "node/base/cluster/queries.h"
+#include "node/base/options.h"
+#include "node/base/resources/memory_budget.h"
+#include "node/base/runtime.h"
+#include "node/base/session/request.h"
+#include "node/base/session/session.h"
+#include "node/base/session/sessions.h"
+#include "node/base/session/walk.h"
+#include "node/replication/leaderless/fencing.h"
+#include "node/replication/leaderless/session_tokens.h"
+#include "node/replication/ordered/group_directory.h"
+#include "node/replication/query/local_reader.h"
+
+namespace kvorum::node {
+
+class ScatterRead final : public DataRequest {
+ public:
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    MemoryBudget& memory;
+    Membership& membership;
+    const PeerHealth& health;
+    Queries& queries;
+    const Keyspaces& keyspaces;
+    const SessionTokens& tokens;
+    LocalReader& reader;
+    const Fencing& fencing;
+    const GroupDirectory& groups;
+  };
+
+  // The partitions that KV.DUMP and KV.DIGEST cover.
+  enum class Inspection : std::uint8_t { kAll, kOwnIfAny };
+
+  ScatterRead(const Deps& deps, const Terms& terms, Inspection inspection = Inspection::kAll)
+      : DataRequest(Kind::kOther, Access::kRead, terms), deps_(deps), inspection_(inspection) {}
+
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
+  std::size_t held_bytes() const override {
+    return walk_ == nullptr || walk_->bytes() == SIZE_MAX ? 0 : walk_->bytes();
+  }
+  void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+
+ private:
+  // One replica that is up per partition, as few nodes as the ring's order gives.
+  Result<void> ask_partitions(ConnId conn, const Keyspace& keyspace, const Command& command);
+  bool fetch_value(const Session& session);
+  void reply_search(const Keyspace& keyspace, const std::vector<Queries::Asked>& asked,
+                    const Command& command, ReplyWriter& reply);
+  // Merges the local data with the peers' answers. Writes nothing if it returns an error.
+  std::optional<Error> reply_merged(const Keyspace& keyspace,
+                                    const std::vector<Queries::Asked>& asked,
+                                    const Command& command, ReplyWriter& reply);
+
+  const Deps& deps_;
+  const Inspection inspection_;
+  std::vector<PartitionId> local_;
+  std::unique_ptr<Walk> walk_;  // over those
+};
+
+}  // namespace kvorum::node

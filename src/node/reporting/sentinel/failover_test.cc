@@ -1,0 +1,324 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/base/auth/module.h"
+#include "node/base/cluster/test_metadata.h"
+#include "node/reporting/sentinel/departure.h"
+#include "node/reporting/sentinel/sentinel_port.h"
+#include "node/reporting/sentinel/stranded_clients.h"
+
+namespace kvorum::node::failover_test {
+namespace {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+struct ConfiguredCluster : ClusterFixture {
+  ConfiguredCluster() {
+    options.sentinel_port = 26379;
+    options.sentinel_name = "m";
+    for (const auto node : options.members) {
+      options.addresses[node] = {"h" + std::to_string(node.value()), 7001};
+    }
+  }
+};
+
+// Node 1, which leads group 0. The test plays nodes 2 and 3.
+struct FailoverTest : ConfiguredCluster {
+  void SetUp() override {
+    form();
+    ASSERT_TRUE(auth.users.open(*storage));
+    auth.logins.on_connect(client);
+    meta.become_leader();
+    cluster.membership.on_peer_up(hello(2), now().mono);
+    cluster.membership.on_peer_up(hello(3), now().mono);
+    meta.set(Primary::kKey, "1 2");
+    run(200ms);
+  }
+  void run(Duration time) {
+    for (; time > 0s; time -= 100ms) {
+      elapse(100ms);
+      meta.commit_proposals();
+      primary.refresh(NodeId(3));
+      monitor.set_state(ready, departure.has_begun(), primary.epoch());
+      monitor.send_due();
+      answer_heartbeats();
+      primary.supervise();
+      events.announce_changes();
+      port.wake_waiting();
+      stranded.check();
+      departure.advance();
+      pipeline.advance_woken();
+      pipeline.cancel_overdue();
+    }
+  }
+  void answer_heartbeats() {
+    out.clear();
+    cluster.queries.drain(out);
+    for (const auto& query : out.queries) {
+      if (const auto peer = peers.find(query.to.value()); peer != peers.end()) {
+        const auto sent = decode_message<Heartbeat>(query.command).value_or(Heartbeat());
+        monitor.on_heartbeat(
+            query.to, {.acknowledged = sent.sequence, .epoch = sent.epoch, .health = peer->second});
+      }
+    }
+  }
+  void send(const std::vector<ByteView>& args) {
+    pipeline.enqueue(client, {port.make_request(client, args), now().mono}, {});
+  }
+  void ask_for_primary() { send({"SENTINEL", "get-master-addr-by-name", "m"}); }
+  const std::vector<std::string>& received() { return connections.replies[client.id]; }
+  void enable_notifications(ByteView type) {
+    session.protocol = 3;
+    const ByteView args[] = {"CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", type};
+    departure.configure(session, args, sessions.reply(session));
+  }
+
+  bool ready = true;
+  std::map<std::uint32_t, NodeHealth> peers{{2, NodeHealth::kReady}, {3, NodeHealth::kReady}};
+  Session& client = open_session("host:2", Door::kSentinel);
+  AuthModule auth{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  NodeMonitor monitor{runtime, cluster};
+  Primary primary{runtime, cluster.membership, meta, monitor};
+  SentinelEvents events{runtime, sessions, cluster.membership, monitor, primary};
+  SentinelCommand command{runtime, cluster, monitor, primary};
+  SentinelPort port{{runtime, sessions, auth.authorizer, monitor, primary, events, command}};
+  StrandedClients stranded{runtime, sessions, cluster.keyspaces, monitor, primary};
+  Departure departure{runtime, sessions, pipeline, cluster.membership, monitor, primary};
+};
+
+TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {
+  run(5s);
+  ask_for_primary();
+  run(100ms);
+  EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])"));
+}
+
+TEST_F(FailoverTest, AcceptsTheNamesOfValkey) {
+  send({"SENTINEL", "GET-PRIMARY-ADDR-BY-NAME", "m"});
+  send({"SENTINEL", "primary", "m"});
+  send({"SENTINEL", "primaries"});
+  send({"SENTINEL", "primary"});
+  run(1s);
+  EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])", HasSubstr("h2"), HasSubstr("h2"),
+                                      HasSubstr("'sentinel|primary'")));
+}
+
+TEST_F(FailoverTest, NeverNamesANodeThatDiedBeforeTheRequest) {
+  peers.erase(2);
+  ask_for_primary();
+  run(2s);
+  EXPECT_THAT(received(), ElementsAre(R"(["h3" "7001"])"));
+  EXPECT_EQ(primary.epoch(), 2U);
+}
+
+TEST_F(FailoverTest, AMinorityNamesAndProposesNobody) {
+  peers.clear();
+  ask_for_primary();
+  run(3s);
+  send({"SENTINEL", "masters"});
+  send({"SENTINEL", "master", "m"});
+  EXPECT_THAT(received(), ElementsAre("nil", "[]", HasSubstr("-NOQUORUM")));
+  EXPECT_EQ(primary.epoch(), 1U);
+  EXPECT_THAT(connections.closed, ElementsAre(client.id));
+}
+
+TEST_F(FailoverTest, ReplacesAnUnavailablePrimaryOnlyWithAReadyNode) {
+  ready = false;
+  peers[2] = peers[3] = NodeHealth::kUnavailable;
+  run(3s);
+  EXPECT_TRUE(primary.is_usable(primary.node()));
+  ready = true;
+  run(1s);
+  EXPECT_EQ(primary.node(), NodeId(1));
+}
+
+TEST_F(FailoverTest, AnIsolatedPrimaryClosesConnectionsOnceIfSentinelIsInUse) {
+  meta.set(Primary::kKey, "2 1");
+  const auto all = std::exchange(peers, {});
+  run(2s);
+  EXPECT_FALSE(connections.closed.contains(session.id));
+  peers = all;
+  ask_for_primary();
+  run(1s);
+  open_session().keyspace = keyspace("fast").id;
+  peers.clear();
+  run(2s);
+  EXPECT_THAT(std::exchange(connections.closed, {}), ElementsAre(session.id, client.id));
+  run(5s);
+  EXPECT_THAT(connections.closed, IsEmpty());
+}
+
+TEST_F(FailoverTest, PublishesTheEventsOfAFailover) {
+  send({"SUBSCRIBE", "+switch-master"});
+  send({"PSUBSCRIBE", "?sdown"});
+  peers.erase(2);
+  run(2s);
+  peers[2] = NodeHealth::kReady;
+  run(1s);
+  EXPECT_THAT(received(),
+              ElementsAre(R"(["subscribe" "+switch-master" 1])", R"(["psubscribe" "?sdown" 2])",
+                          R"(["pmessage" "?sdown" "+sdown" "master m h2 7001"])",
+                          R"(["message" "+switch-master" "m h2 7001 h3 7001"])",
+                          R"(["pmessage" "?sdown" "-sdown" "slave h2:7001 h2 7001 @ m h3 7001"])"));
+}
+
+TEST_F(FailoverTest, AnswersHeldLookupsBeforeItAnnouncesTheSwitch) {
+  client.protocol = 3;
+  send({"SUBSCRIBE", "+switch-master"});
+  peers.erase(2);
+  ask_for_primary();
+  run(2s);
+  EXPECT_THAT(received(),
+              ElementsAre(HasSubstr("subscribe"), R"(["h3" "7001"])", HasSubstr("message")));
+}
+
+TEST_F(FailoverTest, ClientsAreToldTheAnnouncedAddress) {
+  auto two = hello(2);
+  two.announced = {"fd00::2", 7002, 26380, 9002};
+  cluster.membership.on_peer_up(two, now().mono);
+  ask_for_primary();
+  run(100ms);
+  send({"SENTINEL", "sentinels", "m"});
+  send({"INFO"});
+  send({"SUBSCRIBE", "+switch-master"});
+  peers.erase(2);
+  run(2s);
+  EXPECT_THAT(received(),
+              ElementsAre(R"(["fd00::2" "7002"])", HasSubstr(R"("ip" "fd00::2" "port" "26380")"),
+                          HasSubstr("address=[fd00::2]:7002,"), HasSubstr("subscribe"),
+                          HasSubstr("m fd00::2 7002 h3 7001")));
+}
+
+TEST_F(FailoverTest, AnAnnouncementSurvivesARestartUntilItsNodeWithdrawsIt) {
+  auto two = hello(2);
+  two.announced = {"public", 7002, 26380, 9002};
+  cluster.membership.on_peer_up(two, now().mono);
+  store::Batch batch;
+  cluster.membership.persist(batch);
+  ASSERT_TRUE(storage->write(std::vector<const store::Batch*>{&batch}));
+  Membership restarted(options);
+  ASSERT_TRUE(restarted.open(*storage));
+  EXPECT_EQ(restarted.announced(), (AnnouncedAddresses{{NodeId(2), two.announced}}));
+  restarted.on_peer_up(hello(2), now().mono);
+  EXPECT_THAT(restarted.announced(), IsEmpty());
+}
+
+TEST_F(FailoverTest, ALoopbackHostBecomesTheAddressThatTheClientReached) {
+  options.addresses[NodeId(1)].host = options.addresses[NodeId(2)].host = "localhost";
+  options.addresses[NodeId(3)].host = "127.0.0.3";
+  const auto host = [this](std::uint32_t node, ByteView local_address) {
+    return command.view_from(local_address).address(NodeId(node)).host;
+  };
+  EXPECT_EQ(host(1, "[fd00::1]:26379"), "fd00::1");
+  EXPECT_EQ(host(1, "127.0.0.1:26379"), "localhost");
+  EXPECT_EQ(host(1, "/run/kvorum.sock:0"), "localhost");
+  EXPECT_EQ(host(3, "10.0.0.1:26379"), "127.0.0.3");
+  connections.local_address = "10.0.0.1:26379";
+  send({"SUBSCRIBE", "+sdown"});
+  peers.erase(2);
+  run(2s);
+  EXPECT_THAT(received(), Contains(HasSubstr("master m 10.0.0.1 7001")));
+}
+
+TEST_F(FailoverTest, LimitsSubscriptions) {
+  send({"SUBSCRIBE", Bytes(SentinelEvents::kMaxNameBytes + 1, 'x')});
+  EXPECT_FALSE(events.is_subscriber(client.id));
+  for (std::size_t i = 0; i <= SentinelEvents::kMaxSubscriptions; ++i) {
+    send({"SUBSCRIBE", std::to_string(i)});
+  }
+  EXPECT_THAT(received(), Contains(HasSubstr("-ERR the Sentinel port allows")).Times(2));
+}
+
+TEST_F(FailoverTest, AStoppingPrimarySendsClientsToItsSuccessorAndWaitsForThem) {
+  options.maint_notifications = true;
+  meta.set(Primary::kKey, "2 1");
+  enable_notifications("internal-ip");
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(2s);
+  EXPECT_EQ(primary.node(), NodeId(3));
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(R"( 3 "h3:7001"])")));
+  EXPECT_FALSE(done);
+  departure.on_disconnect(session.id);
+  run(100ms);
+  EXPECT_TRUE(done);
+}
+
+TEST_F(FailoverTest, ByDefaultAClientThatWantsAnAddressIsNeitherMovedNorWaitedFor) {
+  enable_notifications("internal-ip");
+  session.transaction.state = Transaction::State::kOpen;
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(100ms);
+  EXPECT_TRUE(done);
+  EXPECT_THAT(replies(), ElementsAre("OK"));
+}
+
+TEST_F(FailoverTest, AClientThatStaysDoesNotPreventTheStop) {
+  enable_notifications("none");
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(Departure::kMovingTimeout + 100ms);
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(" 3 nil]")));
+  EXPECT_TRUE(done);
+}
+
+TEST_F(FailoverTest, AConnectionWithStateIsNeitherMovedNorWaitedFor) {
+  options.maint_notifications = true;
+  const std::vector<std::function<void(Session&)>> changes = {
+      [](Session& one) { one.keyspace = KeyspaceId(1); },
+      [](Session& one) { one.read_level = Level{}; },
+      [](Session& one) { one.write_level = Level{}; },
+      [](Session& one) { one.pubsub.subscriptions[2] = 1; },
+      [](Session& one) { one.pubsub.tracking.on = true; },
+      [](Session& one) { one.client.monitors = true; },
+      [](Session& one) { one.client.replies_off = true; },
+      [](Session& one) { one.client.no_touch = true; },
+      [](Session& one) { one.account->evict_last = true; },
+      [this](Session& one) { auth.logins.on_connect(one); },
+      [this](Session& one) { client.pubsub.tracking = {.on = true, .redirect = one.id}; }};
+  const ByteView args[] = {"CLIENT", "MAINT_NOTIFICATIONS", "ON"};
+  std::vector<ConnId> conns;
+  const auto listen = [&](Door door, KeyspaceId keyspace) -> Session& {
+    auto& one = open_session("host:3", door);
+    one.protocol = 3;
+    one.keyspace = keyspace;
+    departure.configure(one, args, sessions.reply(one));
+    conns.push_back(one.id);
+    return one;
+  };
+  for (const auto& change : changes) {
+    change(listen(Door::kLogin, KeyspaceId()));
+  }
+  listen(Door::kLogin, KeyspaceId(1));
+  listen(Door::kLogin, KeyspaceId(1)).keyspace = KeyspaceId();
+  listen(Door::kCluster, KeyspaceId());
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(100ms);
+  EXPECT_TRUE(done);
+  for (const auto conn : conns) {
+    EXPECT_THAT(connections.replies[conn], ElementsAre("OK")) << conn.value();
+  }
+}
+
+TEST_F(FailoverTest, AConnectionMovesAfterItsTransaction) {
+  enable_notifications("none");
+  session.transaction.watched.emplace_back();
+  departure.begin([] {});
+  run(600ms);
+  session.transaction = {};
+  session.transaction.state = Transaction::State::kOpen;
+  run(600ms);
+  EXPECT_THAT(replies(), ElementsAre("OK"));
+  session.transaction = {};
+  run(100ms);
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(" 2 nil]")));
+  EXPECT_EQ(session.move, Session::Move::kNotified);
+}
+
+}  // namespace
+}  // namespace kvorum::node::failover_test

@@ -1,0 +1,42 @@
+#include "commands/command_table.h"
+
+#include <gtest/gtest.h>
+
+#include "node/tests/test_cluster.h"
+
+namespace kvorum::node::command_table_test {
+namespace {
+
+TEST(CommandTable, EveryCommandGetsOneReply) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  std::map<ByteView, ConnId> conns;
+  for (const auto& spec : command_table()) {
+    std::vector<std::string> args(std::abs(spec.arity), "1");
+    args[0] = spec.name;
+    cluster.send(1, conns[spec.name] = cluster.connect(1), args);
+    cluster.run_for(1ms);
+  }
+  cluster.run_for(6s);
+  for (const auto& [name, conn] : conns) {
+    if (name != "monitor") {  // which also gets the later commands
+      EXPECT_EQ(cluster.replies(1, conn).size(), 1U) << name;
+    }
+  }
+}
+
+TEST(CommandTable, KvListingWrapsOnlyScan) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
+  EXPECT_EQ(cluster.ask(1, "KV.LISTING SCAN 0"), cluster.ask(1, "SCAN 0"));
+  EXPECT_EQ(cluster.ask(1, "KV.LISTING GET k"), "-ERR KV.LISTING goes with SCAN");
+  for (const auto* line : {"KV.LISTING", "KV.LISTING SCAN", "KV.ONCE 1 1 KV.LISTING SCAN 0"}) {
+    EXPECT_TRUE(cluster.ask(1, line).starts_with("-ERR")) << line;
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::node::command_table_test

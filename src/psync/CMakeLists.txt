@@ -1,0 +1,3 @@
+kvorum_library(psync
+  DEPS base model text wire rdb client health)
+kvorum_cold(kvorum_psync)

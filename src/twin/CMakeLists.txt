@@ -1,2 +1,0 @@
-kvorum_library(twin
-  DEPS base model script store kv node)
