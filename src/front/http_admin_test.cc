@@ -31,14 +31,16 @@ void answer(const Request& request, ReplyWriter& reply) {
     const status::Record errors{status::kErrorRecord, "NOLEADER", {{"count", 3}}};
     status::Info info;
     info.sections.push_back({"Stats", fields, {errors}});
-    return reply.report({info});
+    return write_report(reply, {info});
   }
   if (name == "KV.STATUS") {
-    return reply.report({status::decode_status(
-        "node:1 role:leader term:3 version:0.1.0 clock-ahead-ms:-600\npartition:0 leader:1 "
-        "term:3 digest:12\n"
-        "leaderless: rows:5 refilling:0\npeer:2 link:up\npeer:3 link:down\n"
-        "note: node 3 has no vote\n")});
+    return write_report(
+        reply,
+        {status::decode_status(
+            "node:1 role:leader term:3 version:0.1.0 clock-ahead-ms:-600\npartition:0 leader:1 "
+            "term:3 digest:12\n"
+            "leaderless: rows:5 refilling:0\npeer:2 link:up\npeer:3 link:down\n"
+            "note: node 3 has no vote\n")});
   }
   reply.status("OK");
 }

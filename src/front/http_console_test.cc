@@ -90,9 +90,9 @@ class Console : public testing::Test {
     } else if (request[0] == "KV.CONFLICTS") {
       reply.error({ErrorCode::kNoPerm, {}});
     } else if (request[0] == "INFO") {
-      reply.report({cluster_info()});
+      write_report(reply, {cluster_info()});
     } else if (request[0] == "KV.STATUS") {
-      reply.report({status::NodeStatus()});
+      write_report(reply, {status::NodeStatus()});
     } else {
       reply.bulk("OK");
     }

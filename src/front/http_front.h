@@ -70,9 +70,10 @@ class HttpFront final : public Front {
       front_.take(receipt, marks);
       nil();
     }
-    void report(StatusReply&& reply) override {
+    bool take_report(StatusReply& reply) override {
       front_.take_report(std::move(reply));
       nil();
+      return true;
     }
     std::uint64_t replies() const { return tree_.replies(); }
     std::size_t memory_bytes() const { return tree_.memory_bytes(); }

@@ -40,7 +40,7 @@ class HttpHealth : public testing::Test {
         0, {}, {{0, NodeId(1), 7, 0, "get", "main"}, {0, NodeId(2), 7, 0, "get", "main"}}};
     auto events = to_section(recent);
     events.fields.emplace_back(status::kSlowLogAccessField, forbidden_ != "SLOWLOG");
-    reply.report({status::Info{{to_section(health), events}}});
+    write_report(reply, {status::Info{{to_section(health), events}}});
   }
 
   Bytes get(ByteView path) {

@@ -79,7 +79,7 @@ class Rows {
                                      : reply.status("OK");
     }
     if (name == "INFO" || name == "KV.STATUS") {
-      return reply.report({});
+      return write_report(reply, {});
     }
     if (failure) {
       return reply.error(*std::exchange(failure, std::nullopt));

@@ -115,9 +115,10 @@ std::string to_text(const NodeSummary& summary) {
 
 namespace kvorum {
 
-void ReplyWriter::report(StatusReply&& reply) {
-  bulk(std::visit([](const auto& content) { return kvorum::status::to_text(content); },
-                  reply.content));
+void write_report(ReplyWriter& writer, StatusReply reply) {
+  if (writer.take_report(reply)) return;
+  writer.bulk(std::visit([](const auto& content) { return kvorum::status::to_text(content); },
+                         reply.content));
 }
 
 }  // namespace kvorum

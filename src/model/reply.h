@@ -79,8 +79,8 @@ class ReplyWriter {
   virtual void receipt(const Receipt& receipt, const Marks& marks);
   // The same receipt, before an answer that comes in slices. For protocols that put it first.
   virtual void receipt_ahead(const Receipt&) {}
-  // The reply of INFO, KV.STATUS or KV.READY: its text, unless the writer takes it as it is.
-  virtual void report(StatusReply&& reply);
+  // The reply of INFO, KV.STATUS or KV.READY: whether the writer has taken it as it is.
+  virtual bool take_report(StatusReply&) { return false; }
   virtual void nil_array() { nil(); }  // in place of an array; RESP2 tells it from nil()
   virtual void set(std::size_t count) { array(count); }         // RESP3 set; an array in RESP2
   virtual void real(ByteView number) { bulk(number); }          // RESP3 double; a bulk in RESP2

@@ -35,7 +35,7 @@ class ReplyFilter : public ReplyWriter {
   void receipt(const Receipt& receipt, const Marks& marks) override {
     client_->receipt(receipt, marks);
   }
-  void report(StatusReply&& reply) override { client_->report(std::move(reply)); }
+  bool take_report(StatusReply& reply) override { return client_->take_report(reply); }
   void nil_array() override { client_->nil_array(); }
   void set(std::size_t count) override { client_->set(count); }
   void real(ByteView number) override { client_->real(number); }

@@ -138,7 +138,7 @@ void StatsModule::bind(const Deps& deps) {
                                     may_read_slow_log(session.login.user));
       }
     }
-    reply.report({std::move(report)});
+    write_report(reply, {std::move(report)});
   });
   handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
     if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1))) {
@@ -151,10 +151,10 @@ void StatsModule::bind(const Deps& deps) {
     reply_memory_report(args[1], info.memory_figures(), reply);
   });
   handlers.on_reply(Handler::kKvStatus, [this](Session&, Args, ReplyWriter& reply) {
-    reply.report({status.collect()});
+    write_report(reply, {status.collect()});
   });
   handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
-    reply.report({readiness.collect()});
+    write_report(reply, {readiness.collect()});
   });
   handlers.on_reply(Handler::kConfig, [this](Session& session, Args args, ReplyWriter& reply) {
     if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {

@@ -10,6 +10,7 @@
 #include "model/cluster/meta.h"
 #include "node/base/version.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::quorum_expiry_test {
 namespace {

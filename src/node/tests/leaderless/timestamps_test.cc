@@ -10,6 +10,7 @@
 #include "dynamo/core.h"
 #include "model/cluster/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::timestamps_test {
 namespace {
