@@ -35,8 +35,8 @@ void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& repl
   const Fiber::NoYield no_yield;  // these read state that other work changes
   const auto* keyspace = metadata_.keyspace_of(partition);
   if (same_word(args[0], "INFO")) {
-    reply.report(
-        {info_.collect(args.subspan(1), keyspace != nullptr ? keyspace->id : KeyspaceId())});
+    write_report(
+        reply, {info_.collect(args.subspan(1), keyspace != nullptr ? keyspace->id : KeyspaceId())});
   } else if (same_word(args[0], "LASTSAVE")) {
     reply.integer(saves_.last_save());
   } else if (same_word(args[0], "CLUSTER")) {  // KEYSLOT
