@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import links
-from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE, check_node_include
+from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE, check_directories, check_inner_include, fits
 
 FORMATTED_RECORD = "build/formatted.txt"
 
@@ -204,18 +204,10 @@ def reachable(declared, folders):
     return seen
 
 
-def fits(table, include):
-    return any(include == row or include.startswith(row + "/") for row in table)
-
-
 def check_declared(declared):
     for folder, entry in declared.items():
-        if folder == "app":
-            continue
         table = MAY_INCLUDE.get(folder)
         if table is None:
-            yield (entry["path"], entry["line"],
-                   f"docs/internals/architecture.md has no row of {folder}/")
             continue
         names = {row.split("/")[0] for row in table}
         test_names = names | set(TESTS_MAY_INCLUDE.get(folder, []))
@@ -231,11 +223,11 @@ def check_one_include(file, include, declared):
     own, target = file.folder, include.split("/")[0]
     if "/" not in include:
         return f'"{include}" must be written with its folder'
-    if target == own == "node":
-        return check_node_include(file.path, include, file.is_test)
-    if target == own or own == "app":
+    if target == own:
+        return check_inner_include(file.path, include, file.is_test)
+    if MAY_INCLUDE.get(own) is None:
         return None
-    table, deps = list(MAY_INCLUDE.get(own, [])), list(declared.get(own, {}).get("DEPS", []))
+    table, deps = list(MAY_INCLUDE[own] or []), list(declared.get(own, {}).get("DEPS", []))
     if file.is_test:
         table += TESTS_MAY_INCLUDE.get(own, [])
         deps += declared.get(own, {}).get("TEST_DEPS", [])
@@ -278,6 +270,11 @@ def is_source(file):
     return file.path.endswith((*CPP, ".def", ".proto", ".py", ".sh", ".cmake", ".js", ".mjs")) or (
         name in ("CMakeLists.txt", "dev")
     )
+
+
+def rule_directories(tree: Tree) -> Iterator[tuple[str, int, str]]:
+    """Each directory of src/ has its row, and a directory is small enough to read its listing."""
+    yield from check_directories([p for p in list_paths(tree.root) if (tree.root / p).exists()])
 
 
 def rule_file_length(tree):

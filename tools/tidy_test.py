@@ -73,10 +73,34 @@ class Includes(TidyTest):
             "include", "src/node/base/auth/logins.cc",
             ['#include "node/replication/ordered/partition.h"', '#include "node/replica.h"'],
             ['#include "node/base/session/session.h"', '#include "node/base/runtime.h"'])
-        self.expect_lines("include", "src/node/auth/logins_test.cc",
-                          ['#include "node/tests/test_cluster.h"'], [""])
-        self.expect_lines("include", "src/node/base/runtime.h", ['#include "node/base/auth/logins.h"'], [""])
-        self.expect_lines("include", "src/node/unlisted/a.cc", ['#include "node/base/runtime.h"'])
+        self.expect_lines("include", "src/node/base/auth/logins_test.cc",
+                          ['#include "node/tests/test_cluster.h"'],
+                          ['#include "node/features/pubsub/module.h"'])
+        self.expect_lines("include", "src/node/base/runtime.h",
+                          ['#include "node/base/auth/logins.h"'], [""])
+        self.expect_lines("include", "src/node/features/blocking/waiters.cc",
+                          ['#include "node/replication/leaderless/module.h"',
+                           '#include "node/features/pubsub/module.h"'],
+                          ['#include "node/replication/ordered/reads/read.h"'])
+
+    def test_a_group_of_the_node_uses_only_lower_ones(self):
+        self.expect_lines("include", "src/node/features/policy/commands.cc",
+                          ['#include "node/dispatch/router.h"'], [""])
+        self.expect_lines("include", "src/node/dispatch/router.cc",
+                          ['#include "node/reporting/stats/info.h"'],
+                          ['#include "node/features/pubsub/module.h"'])
+
+    def test_the_layers_of_the_state_machine(self):
+        self.expect_lines("include", "src/kv/storage/rows.cc",
+                          ['#include "kv/types/hash.h"', '#include "kv/legacy/script.h"'],
+                          ['#include "kv/base/type.h"', '#include "kv/legacy/rules.h"'])
+        self.expect_lines("include", "src/kv/commands/strings/bits.cc",
+                          ['#include "kv/machine/machine.h"'], ['#include "kv/commands/call.h"'])
+
+    def test_no_subcommand_includes_another(self):
+        self.expect_lines("include", "src/app/status/status.cc", ['#include "app/cli/cli.h"'],
+                          ['#include "app/common/shell/shell_line.h"'])
+        self.expect_lines("include", "src/app/common/files.cc", ['#include "app/cli/cli.h"'])
 
     def test_an_include_without_its_folder(self):
         self.expect({SRC: '#include "message.h"\n'}, (SRC, 1, "include"))
@@ -90,8 +114,16 @@ class Includes(TidyTest):
         self.expect({cmake: text}, (cmake, 1, "include"))
 
     def test_a_folder_that_the_table_does_not_know(self):
-        cmake = "src/magic/CMakeLists.txt"
-        self.expect({cmake: "kvorum_library(magic)\n"}, (cmake, 1, "include"))
+        self.expect({"src/magic/CMakeLists.txt": "kvorum_library(magic)\n",
+                     "src/raft/magic/a.cc": ""},
+                    ("src/magic", 1, "directories"), ("src/raft/magic", 1, "directories"))
+
+    def test_a_crowded_directory(self):
+        self.expect({f"bench/{i}.txt": "" for i in range(70)})
+        self.expect({f"tests/{i}/a.txt": "" for i in range(11)})
+        self.expect({f"tests/corpus/{i}": "" for i in range(71)})
+        self.expect({"bench/70.txt": "", "tests/11/a.txt": ""},
+                    ("bench", 1, "directories"), ("tests", 1, "directories"))
 
     def test_one_header_of_a_folder_and_no_other(self):
         files = {"src/wire/CMakeLists.txt": "kvorum_library(wire DEPS raft)\n"}
@@ -108,10 +140,10 @@ class Includes(TidyTest):
 
     def test_the_table_is_read_from_the_page(self):
         page = ("| folder | what lives there | may include |\n|---|---|---|\n"
-                "| `base/` | ids | std |\n| `wire/` | a ⇄ b | base, raft/message.h |\n"
-                "| `app/` | flags | anything |\n")
+                "| `base/` | ids | nothing |\n| `wire/` | a ⇄ b | base, raft/message.h |\n"
+                "| `app/` | flags | |\n")
         self.assertEqual(folders.read_table(page),
-                         {"base": [], "wire": ["base", "raft/message.h"]})
+                         {"base": [], "wire": ["base", "raft/message.h"], "app": None})
 
     def test_the_program_may_include_anything(self):
         self.expect({"src/app/CMakeLists.txt": "kvorum_library(app)\n",

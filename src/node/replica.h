@@ -1,5 +1,5 @@
 // The implementation of Node. It builds the modules, routes inputs to them and drains them
-// (docs/internals/modules.md). No module includes this header.
+// (docs/internals/architecture.md). No module includes this header.
 #pragma once
 
 #include <cstdint>

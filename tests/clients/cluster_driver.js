@@ -1,4 +1,4 @@
-// node cluster_driver.js LIBRARY: runs cluster clients for e2e/frontends/redis_cluster_restart_test.py.
+// node cluster_driver.js LIBRARY: runs cluster clients for redis_cluster_restart_test.py.
 // Each input line is [client id, operation, arguments...]. Each output line has `value` or `error`,
 // and `disconnected`, which is the last connection error that the library has reported.
 import { createInterface } from "node:readline";
