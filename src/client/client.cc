@@ -8,6 +8,12 @@
 
 namespace kvorum::client {
 
+Result<std::unique_ptr<Transport>> connect_socket(const Endpoint& endpoint, Duration timeout) {
+  return Connection::open(endpoint, timeout).map([](Connection opened) {
+    return std::unique_ptr<Transport>(std::make_unique<Connection>(std::move(opened)));
+  });
+}
+
 void Client::add(const std::vector<Endpoint>& endpoints) {
   auto& known = options_.endpoints;
   for (const auto& endpoint : endpoints) {
@@ -32,16 +38,16 @@ void Client::go_to(const Endpoint& endpoint) {
   current_ = static_cast<std::size_t>(at - known.begin());
 }
 
-Result<Connection> Client::open() {
-  auto connection = Connection::open(endpoint(), options_.connect_timeout);
+Result<std::unique_ptr<Transport>> Client::open() {
+  auto connection = options_.connect(endpoint(), options_.connect_timeout);
   if (connection && verifier_) {
-    if (auto verified = verifier_(*connection); !verified) {
+    if (auto verified = verifier_(endpoint(), **connection); !verified) {
       return tl::unexpected(std::move(verified.error()));
     }
   }
   for (std::size_t i = 0; connection && i < prelude_.size(); ++i) {
-    auto sent = connection->send(prelude_[i], options_.request_timeout);
-    auto reply = sent ? connection->receive(options_.request_timeout)
+    auto sent = (*connection)->send(prelude_[i], options_.request_timeout);
+    auto reply = sent ? (*connection)->receive(options_.request_timeout)
                       : Result<wire::Reply>(tl::unexpected(std::move(sent.error())));
     if (!reply) {
       return tl::unexpected(std::move(reply.error()));
@@ -126,12 +132,12 @@ Result<std::optional<wire::Reply>> Client::call_in_background(std::span<const By
   if (!connection) {
     return tl::unexpected(std::move(connection.error()));
   }
-  if (auto sent = connection->send(request, options_.request_timeout); !sent) {
+  if (auto sent = (*connection)->send(request, options_.request_timeout); !sent) {
     return tl::unexpected(std::move(sent.error()));
   }
   // Unlike receive(), this leaves the connection open after a timeout.
   wire::ReplyParser parser;
-  parser.feed(connection->receive_bytes(wait).value_or(ByteView()));
+  parser.feed((*connection)->receive_bytes(wait).value_or(ByteView()));
   auto reply = parser.next().value_or(std::nullopt);
   if (!reply) {
     background_ = std::move(*connection);

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -13,10 +14,13 @@
 
 namespace kvorum::client {
 
+Result<std::unique_ptr<Transport>> connect_socket(const Endpoint& endpoint, Duration timeout);
+
 struct Options {
   std::vector<Endpoint> endpoints;  // at least one; the first is preferred at the start
   Duration connect_timeout = 2s;
   Duration request_timeout = 15s;  // longer than the nodes' own, so that they answer first
+  std::function<decltype(connect_socket)> connect = connect_socket;
 };
 
 // What a request whose reply never came means for sending it again.
@@ -70,7 +74,7 @@ class Client {
   // Replaces the nodes and keeps the connection. The current one must be among them.
   void set_endpoints(std::vector<Endpoint> endpoints);
   // Runs on every new connection before the prelude. After an error, the next node is tried.
-  using Verifier = std::function<Result<void>(Connection&)>;
+  using Verifier = std::function<Result<void>(const Endpoint&, Transport&)>;
   void set_verifier(Verifier verifier) { verifier_ = std::move(verifier); }
   // Requests to begin every new connection with, such as the level that the last one had. One that
   // is not answered, or with an error, makes the connection count as failed.
@@ -80,7 +84,7 @@ class Client {
   bool stays() const { return stays_; }
 
  private:
-  Result<Connection> open();
+  Result<std::unique_ptr<Transport>> open();
 
   Options options_;
   std::vector<Bytes> prelude_;
@@ -89,8 +93,8 @@ class Client {
   std::size_t connections_ = 0;
   bool repeated_ = false;
   bool stays_ = false;
-  std::optional<Connection> connection_;
-  std::optional<Connection> background_;
+  std::unique_ptr<Transport> connection_;
+  std::unique_ptr<Transport> background_;
 };
 
 }  // namespace kvorum::client

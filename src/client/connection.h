@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "client/login.h"
+#include "client/transport.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::client {
@@ -24,8 +25,7 @@ struct Endpoint {
 
 std::string to_string(const Endpoint& endpoint);
 
-// Every error is kIo, kProtocol or kLoginRefused, and the connection is of no further use after it.
-class Connection {
+class Connection final : public Transport {
  public:
   // With TLS and a login, where the environment says so (login.h). The login may take longer
   // than `timeout`, because a node delays it after wrong passwords.
@@ -33,23 +33,14 @@ class Connection {
   // With this TLS configuration, if any, and without a login.
   static Result<Connection> open(const Endpoint& endpoint, const std::optional<Trust>& trust,
                                  Duration timeout);
-  ~Connection();
+  ~Connection() override;
   Connection(Connection&&) noexcept;
   Connection& operator=(Connection&&) noexcept;
 
-  // Fails only if the node can't have received all of it: then none of its last request was
-  // executed.
-  Result<void> send(ByteView bytes, Duration timeout);
-
-  // The next reply; kPush ones are handed out like any other.
-  Result<wire::Reply> receive(Duration timeout);
-
-  // The next bytes, unparsed and valid until the next call. Empty if none came in time, which is
-  // not an error. No reply may be outstanding from receive().
-  Result<ByteView> receive_bytes(Duration timeout);
-
-  // False once the node has closed its end: known without sending anything.
-  bool alive();
+  Result<void> send(ByteView bytes, Duration timeout) override;
+  Result<wire::Reply> receive(Duration timeout) override;
+  Result<ByteView> receive_bytes(Duration timeout) override;
+  bool alive() override;
 
   const Endpoint& endpoint() const;
 

@@ -13,66 +13,78 @@ namespace kvorum::lab {
 namespace {
 
 // From its own node on, round.
-std::vector<client::Endpoint> from(const std::vector<client::Endpoint>& endpoints, NodeId first) {
-  auto out = endpoints;
-  std::rotate(out.begin(), out.begin() + (first.value() - 1), out.end());
-  return out;
+client::Options from(client::Options nodes, NodeId first) {
+  auto& all = nodes.endpoints;
+  std::rotate(all.begin(), all.begin() + (first.value() - 1), all.end());
+  return nodes;
 }
 
 }  // namespace
 
 Actor::Actor(const Scenario& scenario, ScenarioClient client, std::uint64_t seed,
-             const Stage& stage, Recorder& recorder)
+             const ActorHost& host, Recorder& recorder)
     : scenario_(scenario),
       client_(std::move(client)),
       seed_(seed),
       prng_(chance_of(client_, seed)),
-      endpoints_(stage.endpoints()),
+      host_(host),
       recorder_(recorder),
-      dialect_(stage.dialect()),
-      connection_({.endpoints = from(endpoints_, dialect_.first(HistoryOp::kPut, client_.node)),
-                   .request_timeout = patience_of(scenario)}) {
+      dialect_(*host.dialect),
+      connection_(from(host.nodes, dialect_.first(HistoryOp::kPut, client_.node))) {
   const auto reads = dialect_.first(HistoryOp::kGet, client_.node);
   if (reads != dialect_.first(HistoryOp::kPut, client_.node)) {
-    reads_.emplace(client::Options{.endpoints = from(endpoints_, reads),
-                                   .request_timeout = patience_of(scenario)});
+    reads_.emplace(from(host.nodes, reads));
   }
 }
 
 NodeId Actor::node_of(const client::Client& connection) const {
-  const auto at = std::find(endpoints_.begin(), endpoints_.end(), connection.endpoint());
-  return NodeId(1 + static_cast<std::uint32_t>(at - endpoints_.begin()));
+  const auto& endpoints = host_.nodes.endpoints;
+  const auto at = std::ranges::find(endpoints, connection.endpoint());
+  return NodeId(1 + static_cast<std::uint32_t>(at - endpoints.begin()));
 }
 
 void Actor::run() {
   StepSource steps(scenario_, client_, seed_);
   while (const auto step = steps.next(last_)) {
-    if (!take(*step)) {
+    take(*step);
+    if (recorder_.stopped()) {
       return;
     }
   }
+  finished_ = true;
   recorder_.finished(static_cast<std::int32_t>(client_.number), node_of(connection_));
 }
 
-bool Actor::take(const Step& step) {
+void Actor::take(const Step& step) {
   if (const auto* operation = std::get_if<Operation>(&step)) {
     request(*operation);
-    return !recorder_.stopped();
+    sleep(host_.think_time);
+  } else if (const auto* await = std::get_if<Await>(&step)) {
+    awaits_ = true;
+    wait_until([&] { return recorder_.has_happened(*await); });
+  } else if (const auto* fault = std::get_if<FaultAction>(&step)) {
+    wait_until([this, number = recorder_.want(*fault)] { return recorder_.is_granted(number); });
+  } else if (const auto* move = std::get_if<Move>(&step)) {
+    connection_.go_to(host_.nodes.endpoints.at(move->node.value() - 1));
+  } else {
+    const auto time = draw(std::get<Sleep>(step).time, prng_);
+    recorder_.add(EventKind::kSlept, static_cast<std::int32_t>(client_.number), NodeId(),
+                  describe_time(time));
+    sleep(time);
   }
-  if (const auto* await = std::get_if<Await>(&step)) {
-    return recorder_.wait_for(*await);
+}
+
+void Actor::wait_until(const std::function<bool()>& condition) {
+  const bool blocks = !condition();
+  host_.wait(condition, std::nullopt);
+  awaits_ = false;
+  sleep(blocks ? host_.think_time : Duration::zero());
+}
+
+void Actor::sleep(Duration time) {
+  if (time > Duration::zero()) {
+    host_.wait([] { return false; }, time);
   }
-  if (const auto* fault = std::get_if<FaultAction>(&step)) {
-    return recorder_.wait_for_grant(recorder_.want(*fault));
-  }
-  if (const auto* move = std::get_if<Move>(&step)) {
-    connection_.go_to(endpoints_.at(move->node.value() - 1));
-    return true;
-  }
-  const auto time = draw(std::get<Sleep>(step).time, prng_);
-  recorder_.add(EventKind::kSlept, static_cast<std::int32_t>(client_.number), NodeId(),
-                describe_time(time));
-  return recorder_.sleep(time);
 }
 
 void Actor::request(const Operation& operation) {

@@ -1,6 +1,7 @@
 #include "lab/runner/play.h"
 
 #include <chrono>
+#include <functional>
 #include <thread>
 
 #include "lab/runner/actor.h"
@@ -48,7 +49,10 @@ class Threads final : public Venue {
   Result<void> mend() override { return stage_.mend(); }
 
   void begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) override;
-  void attend(Duration at_most) override { recorder_->await_wanted(at_most, actors_.size()); }
+  void attend(Duration at_most) override {
+    recorder_->wait(
+        [this] { return recorder_->wants() || recorder_->all_finished(actors_.size()); }, at_most);
+  }
   void dismiss() override;
 
   // After the play.
@@ -59,6 +63,7 @@ class Threads final : public Venue {
   Stage& stage_;
   const PlayOptions& options_;
   Recorder* recorder_ = nullptr;
+  ActorHost host_;
   std::vector<Actor> actors_;
   std::vector<std::jthread> threads_;
   std::optional<NodeWatch> watch_;
@@ -71,9 +76,12 @@ void Threads::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder)
     watch_.emplace(stage_.endpoints(), *stage_.sampler(), std::move(keys),
                    [&recorder] { return recorder.now_ns(); });
   }
+  host_ = {.nodes = {.endpoints = stage_.endpoints(), .request_timeout = patience_of(scenario_)},
+           .dialect = &stage_.dialect(),
+           .wait = std::bind_front(&Recorder::wait, &recorder)};
   actors_.reserve(cast.size());
   for (const auto& client : cast) {
-    actors_.emplace_back(scenario_, client, options_.seed, stage_, recorder);
+    actors_.emplace_back(scenario_, client, options_.seed, host_, recorder);
   }
   for (auto& actor : actors_) {
     threads_.emplace_back([&actor] { actor.run(); });

@@ -8,11 +8,6 @@
 #include "lab/runner/requests.h"
 
 namespace kvorum::lab {
-namespace {
-
-using Clock = std::chrono::steady_clock;
-
-}  // namespace
 
 void Recorder::push(Event event) {
   event.at_ns = now_ns();
@@ -76,21 +71,19 @@ void Recorder::add_fault(FaultVerb verb, NodeId node, std::string text) {
   push(std::move(event));
 }
 
-bool Recorder::wait_for(const Await& what) {
+void Recorder::wait(const std::function<bool()>& condition, std::optional<Duration> timeout) {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return stopped_ || behind_[what.client] >= what.requests; });
-  return !stopped_;
+  const auto is_over = [&] { return stopped_ || condition(); };
+  if (timeout) {
+    changed_.wait_for(lock, *timeout, is_over);
+  } else {
+    changed_.wait(lock, is_over);
+  }
 }
 
 bool Recorder::has_happened(const Await& what) {
   const std::lock_guard lock(mutex_);
   return behind_[what.client] >= what.requests;
-}
-
-bool Recorder::sleep(Duration time) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, Clock::now() + time, [&] { return stopped_; });
-  return !stopped_;
 }
 
 std::size_t Recorder::behind() {
@@ -108,12 +101,6 @@ std::size_t Recorder::want(const FaultAction& action) {
 bool Recorder::is_granted(std::size_t number) {
   const std::lock_guard lock(mutex_);
   return granted_ >= number;
-}
-
-bool Recorder::wait_for_grant(std::size_t number) {
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return stopped_ || granted_ >= number; });
-  return !stopped_;
 }
 
 void Recorder::finished(std::int32_t client, NodeId node) {
@@ -137,12 +124,6 @@ void Recorder::stop() {
 bool Recorder::stopped() {
   const std::lock_guard lock(mutex_);
   return stopped_;
-}
-
-void Recorder::await_wanted(Duration at_most, std::size_t clients) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, Clock::now() + at_most,
-                      [&] { return !wanted_.empty() || finished_ == clients; });
 }
 
 bool Recorder::wants() {

@@ -54,12 +54,8 @@ class Recorder {
   std::optional<Wanted> take_wanted();
   void granted(const Wanted& wanted);
 
-  // These wait, in real time. False: the play is over before that.
-  bool wait_for(const Await& what);
-  bool wait_for_grant(std::size_t number);
-  bool sleep(Duration time);
-  // Until take_wanted() has one, or `clients` have finished.
-  void await_wanted(Duration at_most, std::size_t clients);
+  // Waits in real time until the condition on this recorder holds, or the play is over.
+  void wait(const std::function<bool()>& condition, std::optional<Duration> timeout);
 
   // After everything: history and events, in order.
   void take(RunRecord& record);
@@ -69,8 +65,8 @@ class Recorder {
 
   const std::function<void(const Event&)> tell_;
   const std::function<std::int64_t()> now_ns_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
+  std::recursive_mutex mutex_;  // conditions lock it again
+  std::condition_variable_any changed_;
   std::vector<HistoryRecord> history_;
   std::vector<Event> events_;
   std::map<std::uint32_t, std::size_t> behind_;  // per client: requests that have ended

@@ -9,8 +9,8 @@
 #include "lab/report/diagram_data.h"
 #include "lab/report/run_logs.h"
 #include "lab/runner/node_lanes.h"
-#include "lab/runner/sim_client.h"
 #include "lab/runner/sim_play.h"
+#include "lab/runner/sim_port.h"
 #include "trace/tracer.h"
 
 namespace kvorum::lab::run_trace_test {
@@ -200,13 +200,11 @@ TEST(Tracer, StopsAtItsLimitsAndStartsAgainInAnEmptiedSink) {
   while (!cluster.unrest().empty() && cluster.step()) {
   }
   sink.bytes.clear();
-  SimClient client(port, 3, NodeId(1), 60s);
+  client::Client client(port.client_options(60s));
   const auto put = [&](int number) {
-    bool done = false;
-    client.call({"SET", "x", std::string(100, 'v') + std::to_string(number)}, false,
-                [&done](const Result<wire::Reply>&) { done = true; });
-    while (!done && cluster.step()) {
-    }
+    const auto value = std::string(100, 'v') + std::to_string(number);
+    const ByteView args[] = {"SET", "x", value};
+    EXPECT_TRUE(client.call(args, client::Repeat::kNever));
   };
   for (int i = 0; i < 100; ++i) {
     put(i);

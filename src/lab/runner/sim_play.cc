@@ -1,14 +1,16 @@
 #include "lab/runner/sim_play.h"
 
 #include <algorithm>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <utility>
 
+#include "lab/runner/actor.h"
 #include "lab/runner/director.h"
 #include "lab/runner/node_lanes.h"
 #include "lab/runner/requests.h"
-#include "lab/runner/sim_actor.h"
-#include "lab/runner/sim_client.h"
+#include "lab/runner/sim_port.h"
 #include "lab/scenario/form.h"
 #include "sim/engine/clock.h"
 #include "trace/tracer.h"
@@ -71,7 +73,10 @@ class SimVenue final : public Venue {
         seed_(options.seed),
         port_(options_of(scenario, formation, options.seed)),
         cluster_(port_.cluster()),
-        asker_(port_, scenario.nodes, NodeId(1), patience_of(scenario)) {
+        host_{.nodes = port_.client_options(patience_of(scenario)),
+              .wait = std::bind_front(&SimPort::wait, &port_),
+              .think_time = std::chrono::microseconds(1)},
+        asker_(host_.nodes) {
     if (options.watch) {
       for (const auto& [id, server] : cluster_.servers()) {
         traces_.push_back(std::make_unique<SimTrace>(cluster_, *server, formation.main));
@@ -84,12 +89,14 @@ class SimVenue final : public Venue {
 
   Duration now() override { return cluster_.now().time_since_epoch(); }
   std::int64_t wall_ms() override { return sim::Clock::kEpochMs + in_ms(now()); }
-  void pause(Duration time) override;
+  void pause(Duration time) override {
+    port_.wait([] { return false; }, time);
+  }
   Result<void> look() override;
 
   Result<wire::Reply> ask(const std::vector<std::string>& words, bool is_read) override;
   Result<wire::Reply> ask_node(NodeId node, const std::vector<std::string>& words) override {
-    asker_.go_to(node);
+    asker_.go_to(host_.nodes.endpoints.at(node.value() - 1));
     return ask(words, true);
   }
   Result<void> put_links(const ExpandedFault& fault, const std::string& words) override;
@@ -99,13 +106,12 @@ class SimVenue final : public Venue {
 
   void begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) override;
   void attend(Duration at_most) override;
-  void dismiss() override {}
+  void dismiss() override { port_.cancel_tasks(); }
 
   // After the play.
   void take(RunRecord& record);
 
  private:
-  bool step();
   Cost cost_so_far();
 
   const Scenario& scenario_;
@@ -113,36 +119,20 @@ class SimVenue final : public Venue {
   std::vector<std::unique_ptr<SimTrace>> traces_;  // outlive the nodes
   SimPort port_;
   sim::Cluster& cluster_;
-  SimClient asker_;
-  std::vector<std::unique_ptr<SimActor>> actors_;
+  ActorHost host_;
+  client::Client asker_;
+  std::deque<Actor> actors_;
   Recorder* recorder_ = nullptr;
   Cost bootstrap_cost_;
 };
-
-// What clients make of what has happened, and the next event. False: nothing goes on any more.
-bool SimVenue::step() {
-  for (const auto& actor : actors_) {
-    actor->look();
-  }
-  return cluster_.step();
-}
-
-void SimVenue::pause(Duration time) {
-  const auto until = cluster_.now() + time;
-  cluster_.at(until, [] {});  // so that an event comes at that very time
-  while (cluster_.now() < until && step()) {
-  }
-}
 
 Result<void> SimVenue::look() {
   if (cluster_.failure() != sim::Failure::kNone) {
     return fail(ErrorCode::kGeneric, "an invariant was violated: {}", cluster_.why());
   }
-  const bool stuck = std::all_of(actors_.begin(), actors_.end(), [](const auto& actor) {
-    return actor->finished() || actor->awaits();
-  });
-  const bool done = std::all_of(actors_.begin(), actors_.end(),
-                                [](const auto& actor) { return actor->finished(); });
+  const bool stuck = std::ranges::all_of(
+      actors_, [](const Actor& actor) { return actor.finished() || actor.awaits(); });
+  const bool done = std::ranges::all_of(actors_, &Actor::finished);
   if (stuck && !done) {
     return fail(ErrorCode::kGeneric, "every client waits for another one");
   }
@@ -174,14 +164,12 @@ Result<void> SimVenue::start() {
 }
 
 Result<wire::Reply> SimVenue::ask(const std::vector<std::string>& words, bool is_read) {
-  std::optional<Result<wire::Reply>> answer;
-  asker_.call(words, is_read, [&answer](Result<wire::Reply> reply) { answer = std::move(reply); });
-  while (!answer && step()) {
+  const std::vector<ByteView> views(words.begin(), words.end());
+  auto reply = asker_.call(views, is_read ? client::Repeat::kHarmless : client::Repeat::kNever);
+  if (auto fine = look(); !reply && !fine) {
+    return tl::unexpected(std::move(fine.error()));
   }
-  if (!answer) {
-    return tl::unexpected(look().error());
-  }
-  return *answer ? no_error(words, std::move(**answer)) : std::move(*answer);
+  return reply ? no_error(words, std::move(*reply)) : reply;
 }
 
 Result<void> SimVenue::put_links(const ExpandedFault& fault, const std::string& words) {
@@ -202,8 +190,7 @@ Result<void> SimVenue::act(FaultVerb verb, NodeId node) {
       return {};
     case FaultVerb::kStop:
       cluster_.stop(node);
-      while (cluster_.running(node) && step()) {
-      }
+      port_.wait([&] { return !cluster_.running(node); }, std::nullopt);
       return look();
     case FaultVerb::kRestart:
       cluster_.start(node);
@@ -229,10 +216,8 @@ Result<void> SimVenue::mend() {
 void SimVenue::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) {
   recorder_ = &recorder;
   for (const auto& client : cast) {
-    actors_.push_back(std::make_unique<SimActor>(scenario_, client, seed_, port_, recorder));
-  }
-  for (const auto& actor : actors_) {
-    actor->go();
+    auto& actor = actors_.emplace_back(scenario_, client, seed_, host_, recorder);
+    port_.spawn([&actor] { actor.run(); });
   }
 }
 
@@ -260,11 +245,12 @@ void SimVenue::take(RunRecord& record) {
 // Also until a request has ended: a timed fault may have waited for that.
 void SimVenue::attend(Duration at_most) {
   const auto behind = recorder_->behind();
-  const auto until = cluster_.now() + at_most;
-  cluster_.at(until, [] {});  // so that an event comes at that very time
-  while (cluster_.now() < until && !recorder_->wants() && recorder_->behind() == behind &&
-         !recorder_->all_finished(actors_.size()) && step()) {
-  }
+  port_.wait(
+      [&] {
+        return recorder_->wants() || recorder_->behind() != behind ||
+               recorder_->all_finished(actors_.size());
+      },
+      at_most);
 }
 
 }  // namespace

@@ -22,8 +22,9 @@ class CliSender {
   CliSender(const client::Options& options, const std::vector<std::uint32_t>& node_ids,
             std::function<void(const std::string&)> say)
       : client_(options), nodes_(options.endpoints, node_ids), say_(std::move(say)) {
-    client_.set_verifier(
-        [this](client::Connection& opened) { return nodes_.verify(opened, login_); });
+    client_.set_verifier([this](const client::Endpoint& at, client::Transport& opened) {
+      return nodes_.verify(at, opened, login_);
+    });
   }
   ~CliSender();  // gives the request id back
   CliSender(const CliSender&) = delete;

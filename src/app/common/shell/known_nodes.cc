@@ -50,8 +50,7 @@ ListedNodes listed_nodes(const wire::Reply& reply) {
   return listed;
 }
 
-Result<wire::Reply> exchange_on(client::Connection& connection, ByteView request,
-                                Duration timeout) {
+Result<wire::Reply> exchange_on(client::Transport& connection, ByteView request, Duration timeout) {
   return connection.send(request, timeout).and_then([&] { return connection.receive(timeout); });
 }
 
@@ -91,8 +90,9 @@ void KnownNodes::learn(const client::Endpoint& source, const wire::Reply& reply,
   });
 }
 
-Result<void> KnownNodes::verify(client::Connection& connection, ByteView login) const {
-  const auto* entry = find(connection.endpoint());
+Result<void> KnownNodes::verify(const client::Endpoint& endpoint, client::Transport& connection,
+                                ByteView login) const {
+  const auto* entry = find(endpoint);
   if (identity_.empty() || entries_.size() == 1 || entry == nullptr) {
     return {};
   }

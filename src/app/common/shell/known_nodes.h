@@ -27,7 +27,8 @@ class KnownNodes {
 
   // Whether the shell may continue on a new connection. A learned address can lead to another
   // cluster, as when the given one is a tunnel. `login` is an encoded request, or empty.
-  Result<void> verify(client::Connection& connection, ByteView login) const;
+  Result<void> verify(const client::Endpoint& endpoint, client::Transport& connection,
+                      ByteView login) const;
 
   // In the order in which to try them.
   std::vector<client::Endpoint> endpoints() const;
