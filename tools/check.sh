@@ -43,9 +43,6 @@ test_phases() {
   cmd_setup build unit
   phase packages "./dev setup check" install_check_packages
   phase build "./dev build" build_tests
-  if [ -n "${KVORUM_RELEASED:-}" ]; then
-    say "the rolling-upgrade test starts from ${KVORUM_RELEASED%%:*}"
-  fi
   if ! has_failed build; then
     [ $# -gt 0 ] || set -- --label-exclude "$long_labels"
     phase tests "./dev check" run_ctest release "$@"

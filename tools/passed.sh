@@ -70,7 +70,7 @@ group_ages() {
 note_commit() {
   if has_passed "$1" && [ "$(git rev-parse HEAD)" = "$2" ] && ! has_uncommitted_changes; then
     sed -i "s/^[^ #]* $1\$/${2:0:12} $1/" $group_commits
-    echo "$1: passed on ${2:0:12}; commit $group_commits"
+    echo "$1: passed on ${2:0:12}; $group_commits goes with your next commit"
   else
     echo "$1: $group_commits is unchanged, because the tree differs from its commit"
   fi

@@ -1,6 +1,5 @@
 """Finds the skipped cases in a test's output, and decides which of them are expected."""
 
-import os
 import pathlib
 import re
 
@@ -39,8 +38,6 @@ def is_expected(test: str, reason: str, all_tests: set[str]) -> bool:
 
     if "KVORUM_LONG_TESTS" in reason:
         return test.replace("/", "/long/", 1) in all_tests
-    if "KVORUM_RELEASED" in reason:
-        return not os.environ.get("KVORUM_RELEASED")
     if mentions(NEWER_SERVERS):
         return not (ROOT / "build" / "servers" / "packages.txt").exists()
     if mentions(ONLY_ON_DEBIAN_12):

@@ -82,6 +82,8 @@ everyday_phases() {
 test_processes() {
   install_check_packages
   build_tests
+  # First, so that no test times out over it.
+  CMAKE_BUILD_PARALLEL_LEVEL=$(build_jobs) python3 -B tools/releases.py
   run_ctest release --label-regex more
 }
 

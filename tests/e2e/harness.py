@@ -25,8 +25,7 @@ importlib.import_module("test_output").observe()
 
 CLUSTER_VERSION = "21"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
-# The programs of earlier releases, newest first.
-RELEASES = [path for path in os.environ.get("KVORUM_RELEASED", "").split(":") if path]
+release = importlib.import_module("releases").release
 DEADLINE = 60.0  # generous: a condition that holds ends the wait at once
 
 

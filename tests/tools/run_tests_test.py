@@ -2,7 +2,6 @@
 """run_tests.py on a small CTest project: failures, timeouts, skips, and the readers of a page."""
 
 import json
-import os
 import pathlib
 import subprocess
 import sys
@@ -56,8 +55,7 @@ class Runs(unittest.TestCase):
     def run_tests(self, exit_code, *options):
         """Returns what it prints, and then the report."""
         done = [subprocess.run([sys.executable, "-B", ROOT / "tools" / tool, "report", *arguments],
-                               cwd=self.directory, capture_output=True, text=True, check=False,
-                               env=os.environ | {"KVORUM_RELEASED": "earlier"})
+                               cwd=self.directory, capture_output=True, text=True, check=False)
                 for tool, arguments in (("run_tests.py", ["release", *options]), ("report.py", []))]
         text = "".join(run.stdout + run.stderr for run in done)
         self.assertEqual([run.returncode for run in done], [exit_code] * 2, text)
@@ -101,11 +99,10 @@ class Runs(unittest.TestCase):
 
     def test_other_skips_fail(self):
         self.add("e2e/zsh", "self.skipTest('needs zsh')")
-        self.add("e2e/upgrade", "self.skipTest('KVORUM_RELEASED names no older program')")
         self.add("sim/never_long", "self.skipTest('set KVORUM_LONG_TESTS to run it')")
         self.add("e2e/quiet", "self.skipTest('this machine has no IPv6')", arguments="")
         text = self.run_tests(1)
-        self.assertIn("0 passed, 4 failed", text)
+        self.assertIn("0 passed, 3 failed", text)
         self.assertIn("unexpected skip: needs zsh", text)
 
     def test_a_filter_that_matches_nothing_fails(self):

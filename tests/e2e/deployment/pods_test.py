@@ -14,7 +14,7 @@ import unittest
 
 from container import GATEWAY, NameServer
 from control_plane import SLOW_DEADLINE, ControlPlane, Release, issue_certificate
-from harness import RELEASES, Connection, RespError, run, wait_for
+from harness import Connection, RespError, release, run, wait_for
 from hosts import enter_private_network, fields, ip
 from kubelet import Kubelet
 from numbered_writes import NumberedWrites
@@ -635,10 +635,8 @@ class Upgrade(ZonedPodsTest):
     """The kubelet updates the scripts of running pods, so the last release runs this hook."""
 
     def setUp(self):
-        if not RELEASES:
-            self.skipTest("KVORUM_RELEASED names no older program")
         super().setUp()
-        self.kubelet.programs["kvorum:old"] = RELEASES[0]
+        self.kubelet.programs["kvorum:old"] = release()
         self.values["image"] = {"tag": "old"}
 
     def test_old_pods_that_are_deleted_together_stop_one_at_a_time(self):

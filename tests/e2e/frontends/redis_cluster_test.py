@@ -33,32 +33,29 @@ def await_ports(ports):
              f"a slot map with the ports {ports}")
 
 
-def with_stable_leaders(test):
-    """Repeats a test that failed while a leader changed, as one may on a busy machine."""
-    def repeated(self):
-        for attempts_left in reversed(range(5)):
-            wait_for(lambda: set(self.cluster.owners()) == set(NODES), "three masters")
-            terms = self.terms()
-            try:
-                self.cluster.ask(1, "FLUSHALL")
-                self.owners = self.cluster.owners()
-                with redis.RedisCluster("127.0.0.1", self.cluster.cluster_port(1)) as client:
-                    return test(self, client)
-            except (AssertionError, OSError, RespError, redis.RedisError):
-                if not attempts_left or self.terms() == terms:
-                    raise
-    return repeated
+def with_client(test):
+    """Runs a test on an empty keyspace, with a cluster client."""
+    def run_test(self):
+        self.cluster.ask(1, "FLUSHALL")
+        with redis.RedisCluster("127.0.0.1", self.cluster.cluster_port(1)) as client:
+            test(self, client)
+    return run_test
 
 
 class Commands(unittest.TestCase):
+    """No slot moves: the leaders are balanced, and a busy machine starts no election."""
+
     @classmethod
     def setUpClass(cls):
-        cls.cluster = PartitionedCluster(len(KEYS))
+        with mock.patch.dict(os.environ, KVORUM_ELECTION_TIMEOUT_MS="3s"):
+            cls.cluster = PartitionedCluster(len(KEYS))
         cls.addClassCleanup(cls.cluster.destroy)
 
-    def terms(self):
-        return [re.findall(r"\b(?:term|role):\w+", self.cluster.ask(node, "KV.STATUS"))
-                for node in NODES]
+        def balanced_owners():
+            owners = cls.cluster.owners()
+            led = [owners[slot_of(key)] for key in KEYS]
+            return all(led.count(node) == len(KEYS) // len(NODES) for node in NODES) and owners
+        cls.owners = wait_for(balanced_owners, "balanced leaders")
 
     def connect(self, node):
         return self.enterContext(Connection(self.cluster.cluster_port(node)))
@@ -80,7 +77,7 @@ class Commands(unittest.TestCase):
         self.assertRaises(RespError, self.cluster.ask, 1, "CLUSTER", "SLOTS")
         self.assertNotIn("cluster_enabled:1", self.cluster.ask(1, "INFO"))
 
-    @with_stable_leaders
+    @with_client
     def test_other_nodes_redirect_except_for_reads_after_readonly(self, client):
         key = self.owned_by(1)[0]
         client.set(key, "old")
@@ -91,7 +88,7 @@ class Commands(unittest.TestCase):
         self.assertRaisesRegex(RespError, moved, other.ask, "SET", key, "new")
         self.assertEqual(other.ask("GET", key), "old")
 
-    @with_stable_leaders
+    @with_client
     def test_crossslot_changes_nothing(self, client):
         node = self.busiest()
         first, second, *_ = self.owned_by(node)
@@ -108,7 +105,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.cluster.ask(1, "KEYS", "*"), [first])
         self.assertEqual(client.get(first), b"old")
 
-    @with_stable_leaders
+    @with_client
     def test_a_pipeline_over_partitions_replies_in_order(self, client):
         pipeline = client.pipeline()
         expected = []
@@ -118,7 +115,7 @@ class Commands(unittest.TestCase):
                 expected += [count * step, b"%d" % (count * step)]
         self.assertEqual(pipeline.execute(), expected)
 
-    @with_stable_leaders
+    @with_client
     def test_scans_and_counts_over_all_masters_equal_the_data_ports(self, client):
         client.mset_nonatomic({f"key{number}": 1 for number in range(200)})
         keys = sorted(key.encode() for key in self.cluster.ask(1, "KEYS", "*"))
@@ -130,7 +127,7 @@ class Commands(unittest.TestCase):
         for node in NODES:
             self.assertEqual(self.owners[slot_of(self.connect(node).ask("RANDOMKEY"))], node)
 
-    @with_stable_leaders
+    @with_client
     def test_any_master_flushes_all_slots(self, client):
         for command in ("FLUSHDB", "FLUSHALL"):
             client.mset_nonatomic(dict.fromkeys(KEYS, 1))
@@ -140,7 +137,7 @@ class Commands(unittest.TestCase):
             client.execute_command(command, target_nodes=client.PRIMARIES)
             self.assertEqual(self.cluster.ask(1, "DBSIZE"), 0)
 
-    @with_stable_leaders
+    @with_client
     def test_functions_and_scripts_load_on_every_master(self, client):
         client.function_load("#!lua name=counters\nredis.register_function('count', "
                              "function(keys) return redis.call('INCR', keys[1]) end)")
@@ -152,7 +149,7 @@ class Commands(unittest.TestCase):
         client.function_delete("counters")
         self.assertEqual(self.cluster.ask(1, "FUNCTION", "LIST"), [])
 
-    @with_stable_leaders
+    @with_client
     def test_events_over_all_masters_equal_the_data_ports(self, client):
         subscribers = [(self.enterContext(self.cluster.connect(1)), KEYS)]
         for node in NODES:

@@ -8,7 +8,7 @@ import signal
 import socket
 import unittest
 
-from harness import RELEASES, RespError, run, wait_for
+from harness import RespError, release, run, wait_for
 from peers_harness import PeersTest
 from servers import ServersTest
 
@@ -39,10 +39,9 @@ class Bootstrap(PeersTest):
         self.assertIn(f"max_value_bytes = {48 << 20}", pairs)
         self.assertEqual(self.ask(1, "KV.MEMBERS", "EMPTY"), pairs[1::2])
 
-    @unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
     def test_nodes_of_the_last_release_bootstrap_with_this_one(self):
         self.start(1)
-        self.start(2, program=RELEASES[0])
+        self.start(2, program=release())
         self.start(3)
         self.wait_until_ready(1, 2, 3)
         self.assertEqual(self.members(2), {1: 1, 2: 2, 3: 3})

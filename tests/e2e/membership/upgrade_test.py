@@ -1,8 +1,5 @@
-"""A rolling change from the last release to this program and back, under load.
-
-KVORUM_RELEASED lists the released programs, newest first. Without it there is nothing to test.
-"""
-# Test group: check
+"""A rolling change from the last release to this program and back, under load."""
+# Test group: processes
 
 import os
 import shutil
@@ -11,7 +8,7 @@ import threading
 import unittest
 
 from replication.cluster_test import Writer
-from harness import BINARY, CLUSTER_VERSION, RELEASES, Cluster, RespError, encode, run, wait_for
+from harness import BINARY, CLUSTER_VERSION, Cluster, RespError, encode, release, run, wait_for
 from placement_harness import place, place_and_move
 from redis_cluster_harness import PORT_OFFSET, key_per_partition
 
@@ -49,10 +46,7 @@ class ScriptRunner(threading.Thread):
                 pass
 
 
-@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class Upgrade(unittest.TestCase):
-    released = RELEASES[0] if RELEASES else None
-
     def cluster_command(self, program, *words):
         done = subprocess.run([program, "cluster", *map(str, words), "--data", self.cluster.data],
                               capture_output=True, text=True, timeout=120)
@@ -65,7 +59,7 @@ class Upgrade(unittest.TestCase):
         for node in (1, 2, 3):
             shutil.rmtree(os.path.join(self.cluster.data, f"node{node}"))
         os.remove(os.path.join(self.cluster.data, "formed"))
-        self.cluster_command(self.released, "start", "--detach")
+        self.cluster_command(release(), "start", "--detach")
         self.writers = [Writer(self.cluster, node, f"w{node}") for node in (1, 2, 3)]
         for writer in self.writers:
             writer.start()
@@ -119,7 +113,7 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(connection.ask("EXEC"), [1])
         self.check_merging()
         for node in (2, 1):
-            self.change(node, self.released)
+            self.change(node, release())
         for node in (3, 1, 2):
             self.change(node, BINARY)
         wait_for(lambda: self.cluster.status(3)["cluster-version"] == CLUSTER_VERSION,
@@ -132,7 +126,7 @@ class Upgrade(unittest.TestCase):
             self.check_older_program_refuses_backups()
             self.check_older_program_is_locked_out()
         else:
-            self.cluster_command(self.released, "restart", 3)
+            self.cluster_command(release(), "restart", 3)
             self.check_merged_value(3)
         with place_and_move(self.cluster) as connection:
             self.check_writes(connection)
@@ -151,7 +145,7 @@ class Upgrade(unittest.TestCase):
     def check_older_program_refuses_backups(self):
         file = os.path.join(self.cluster.dir, "backup")
         run("backup", "-p", self.cluster.port(3), "--out", file)
-        done = subprocess.run([self.released, "restore", file, "--data", file + ".restored"],
+        done = subprocess.run([release(), "restore", file, "--data", file + ".restored"],
                               capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(f"the backup has cluster version {VERSION}", done.stderr)
@@ -160,7 +154,7 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(self.cluster.ask(3, "HSET", "hash", "field", "value"), 1)
         self.cluster.kill(3)
         done = subprocess.run(
-            [self.released, "server", "--node", "3",
+            [release(), "server", "--node", "3",
              "--data", os.path.join(self.cluster.data, "node3"),
              "--config", os.path.join(self.cluster.data, "cluster.toml")],
             capture_output=True, text=True, timeout=60)
@@ -172,18 +166,15 @@ class Upgrade(unittest.TestCase):
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
 
 
-@unittest.skipUnless(RELEASES, "KVORUM_RELEASED names no older program")
 class MixedForwarding(unittest.TestCase):
     """Node 1 lacks a partition, and runs another program than all replicas of that partition."""
-
-    released = RELEASES[0] if RELEASES else None
 
     def setUp(self):
         self.cluster = cluster = Cluster(4)
         self.addCleanup(cluster.destroy)
         cluster.stop()
         shutil.rmtree(cluster.data)
-        subprocess.run([self.released, "cluster", "start", "--nodes", "4", "--partitions", "4",
+        subprocess.run([release(), "cluster", "start", "--nodes", "4", "--partitions", "4",
                         "--base-port", str(cluster.base), "--data", cluster.data, "--detach",
                         "--redis-cluster", str(cluster.base + PORT_OFFSET)],
                        capture_output=True, timeout=120, check=True)
@@ -221,7 +212,6 @@ class MixedForwarding(unittest.TestCase):
         self.check_forwarding()
 
 
-@unittest.skipUnless(RELEASES[1:], "KVORUM_RELEASED names no older program")
 class SkippedRelease(unittest.TestCase):
     """One node of a running cluster gets this program, although a release lies between the two."""
 
@@ -239,26 +229,25 @@ class SkippedRelease(unittest.TestCase):
     def test_it_exits_with_advice_and_the_older_program_opens_the_directory_again(self):
         self.cluster = cluster = Cluster()
         self.addCleanup(cluster.destroy)
-        for self.older in RELEASES[1:]:
-            with self.subTest(self.older):
-                cluster.stop()
-                shutil.rmtree(cluster.data)
-                self.run_older("start", "--nodes", 3, "--base-port", cluster.base, "--detach")
-                cluster.ask(3, "SET", "k", "v")
-                self.run_older("kill", 3)
-                self.check_refusal()
-                self.run_older("restart", 3)
-                wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "the older program")
-                self.run_older("kill", 3)
-                shutil.rmtree(os.path.join(cluster.data, "node3"))
-                self.check_refusal()
+        self.older = release(1)
+        cluster.stop()
+        shutil.rmtree(cluster.data)
+        self.run_older("start", "--nodes", 3, "--base-port", cluster.base, "--detach")
+        cluster.ask(3, "SET", "k", "v")
+        self.run_older("kill", 3)
+        self.check_refusal()
+        self.run_older("restart", 3)
+        wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "the older program")
+        self.run_older("kill", 3)
+        shutil.rmtree(os.path.join(cluster.data, "node3"))
+        self.check_refusal()
 
     def test_a_joiner_is_refused_before_it_becomes_a_member(self):
         self.cluster = cluster = Cluster()
         self.addCleanup(cluster.destroy)
         cluster.stop()
         shutil.rmtree(cluster.data)
-        self.older = RELEASES[1]
+        self.older = release(1)
         self.run_older("start", "--nodes", 3, "--base-port", cluster.base, "--detach")
         done = run("server", "--join", f"127.0.0.1:{cluster.port(1)}", "--port", cluster.port(4),
                    "--data", os.path.join(cluster.dir, "joiner"), check=False)

@@ -15,7 +15,7 @@ import textwrap
 import unittest
 
 from container import PACKAGING
-from harness import BINARY, RELEASES, RespError, manual_commands, wait_for
+from harness import BINARY, RespError, manual_commands, release, wait_for
 from hosts import Host, enter_private_network
 from page_runner import page
 
@@ -146,13 +146,11 @@ class Lifetime(SecureTest):
         return host.run("status", "-h", host.address, env=environment(password=password)).stdout
 
     def test_an_upgraded_cluster_closes_its_peer_port_and_can_be_maintained(self):
-        if not RELEASES:
-            self.skipTest("KVORUM_RELEASED names no earlier release")
         one, two, three, four, stranger = self.hosts(1, 2, 3, 4, 9)
         hosts = [one, two, three]
         line = self.configure(hosts, "first")
         for host in hosts:
-            host.program = RELEASES[0]
+            host.program = release()
             host.start(*self.arguments(line, host))
         self.wait_ready(*hosts)
         ask(one, "first", "SET", "card", SECRET)
