@@ -13,7 +13,7 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 using testing::SizeIs;
 
-TEST(Write, OneIsAnsweredFromMemoryInItsTurn) {
+TEST(Write, OneIsAnsweredWithoutAMessage) {
   Cluster cluster({});
   cluster.settle();
   const auto ticket = cluster.put(1, "k", "v");
@@ -71,6 +71,7 @@ TEST(Write, LateAndRepeatedAcksCountForNothing) {
   cluster.cut(1, 3, false);
   while (of_type(cluster.network(), MessageType::kRowsDone, 1).empty()) {
     cluster.deliver_at(0);
+    cluster.finish_writes();
   }
   const Message ack = of_type(cluster.network(), MessageType::kRowsDone, 1).front();
   cluster.deliver(ack);
@@ -116,7 +117,7 @@ TEST(Write, ATurnsRowsAreOneMessagePerPeer) {
     request.partition = kPartition;
     request.key = fmt::format("k{}", i);
     request.w = 2;
-    cluster.core(1).write(request, cluster.now(1));
+    cluster.core(1).write(std::move(request), cluster.now(1));
   }
   cluster.drain(1);
   EXPECT_THAT(of_type(cluster.network(), MessageType::kRows, 2), SizeIs(1));
@@ -150,14 +151,14 @@ TEST(Write, AnAckOfAnFsyncedRowWaitsForTheDisk) {
   EXPECT_NE(cluster.result(1, two), nullptr);
 }
 
-TEST(Write, OtherRowsGoToTheDiskEveryInterval) {
+TEST(Write, RowsThatNoRequestWaitsForGoToTheDiskEveryInterval) {
   Cluster cluster({});
   cluster.run_for(2s);
-  cluster.node(1).disk_paused = true;
+  cluster.node(2).disk_paused = true;
   for (int i = 0; i < 10; ++i) {
-    cluster.put(1, "k", fmt::format("{}", i));
+    cluster.put_now(1, "k", fmt::format("{}", i));
   }
-  const auto& queue = cluster.node(1).queue;
+  const auto& queue = cluster.node(2).queue;
   EXPECT_TRUE(queue.empty() || queue.front().rows.empty());
   cluster.run_for(110ms);
   EXPECT_THAT(queue.back().rows, SizeIs(1)) << "a hot key once";
@@ -253,6 +254,7 @@ TEST(Company, IsNotWaitedForByAForwardedWrite) {
   ASSERT_THAT(cluster.network(), SizeIs(1));
   cluster.deliver_at(0);
   EXPECT_THAT(of_type(cluster.network(), MessageType::kRows), SizeIs(2));
+  cluster.finish_writes();
   EXPECT_THAT(of_type(cluster.network(), MessageType::kWriteDone, 4), SizeIs(1));
   cluster.settle();
   EXPECT_EQ(cluster.show(4, *cluster.result(4, ticket)), "v");

@@ -73,16 +73,15 @@ void Core::set_clock_source(ClockSource source, Now now) {
   }
   all.writes.stamp_waiting();
 }
-void Core::write(WriteRequest request, Now now) { impl_->at(now).writes.write(std::move(request)); }
+void Core::write(WriteRequest&& request, Now now) {
+  impl_->at(now).writes.write(std::move(request));
+}
 void Core::read(const ReadRequest& request, Now now) { impl_->at(now).reads.read(request); }
 const Row* Core::read_here(PartitionId partition, ByteView key, bool values, const Context* since) {
   return impl_->reads.read_here(partition, key, values, since);
 }
 const Result* Core::query_here(const ReadRequest& request, Now now) {
   return impl_->at(now).reads.query_here(request);
-}
-const Result* Core::write_here(const WriteRequest& request, Now now) {
-  return impl_->at(now).writes.write_here(request);
 }
 void Core::fetch(std::span<const Wanted> rows) const {
   boost::container::static_vector<std::pair<const Table*, std::uint64_t>, Table::kFetch> places;
@@ -135,7 +134,13 @@ void Core::tick(Now now) {
     tables.pop_front();
   }
 }
+void Core::begin_stop() { impl_->self.stopping = true; }
+bool Core::has_requests() const {
+  return impl_->writes.open() + impl_->reads.open() + impl_->queries.open() > 0 ||
+         !impl_->self.results.empty();
+}
 void Core::flush() {
+  begin_stop();
   impl_->writes.refuse_waiting();
   impl_->self.frontiers.unconfirmed().expose_all();
   impl_->self.flushing = impl_->self.flushed = true;
@@ -143,8 +148,7 @@ void Core::flush() {
 void Core::write_changes(PartitionId partition) {
   if (Partition* found = impl_->partitions.find(partition);
       found != nullptr && found->table.changed() > 0) {
-    found->write_changes = true;
-    impl_->self.disk.write_now();
+    found->write_now();
   }
 }
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }

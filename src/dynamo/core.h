@@ -7,11 +7,11 @@
 // for, or a millisecond later, or when it is much.
 //
 // Any node coordinates. A write: a replica stamps it with its next dot, merges it into its own row,
-// sends the whole row to the other replicas and answers once W of the N have it, itself counted
-// (when its own disk has it, if the keyspace is fsynced). A read: the rows of R replicas, merged; a
-// replica that is asked is told the fingerprint of the asker's own row, and sends its row only if
-// that is another one. A node that holds no replica hands a write to one that does. Acks are
-// counted per request.
+// sends the whole row to the other replicas and answers once W of the N have it, itself counted.
+// A replica counts once the write is in its log, synced if the keyspace is fsynced. A read: the
+// rows of R replicas, merged; a replica that is asked is told the fingerprint of the asker's own
+// row, and sends its row only if that is another one. A node that holds no replica hands a write to
+// one that does. Acks are counted per request.
 //
 // Outcomes. Fewer than W (or R) replicas are up: refused at once, definite, nothing done. Time-out
 // after a replica may have it: unknown, "1 of 2 acks". A read's time-out is definite.
@@ -142,7 +142,7 @@ struct PartitionConfig {
   std::uint8_t w = 1;             // that each write waits for, at least
   Conflict conflict = Conflict::kLww;
   bool fsync = false;
-  Duration interval = 100ms;  // of writes to disk where it is not
+  Duration interval = 100ms;  // without fsync: of disk writes that no request waits for
   bool causal = false;        // rows name what their writers had seen
   bool everywhere = false;    // every node holds a replica, so nobody stands in for one
   // As in Placement (model/keyspaces/placement.h).
@@ -264,7 +264,7 @@ struct Output {
   std::vector<StoredFrontier> frontiers;
   std::optional<Bounds> bounds;
   std::vector<Message> send_now;
-  std::vector<Message> send_after_persist;  // acks of fsynced rows
+  std::vector<Message> send_after_persist;  // acks of rows
   std::vector<Result> results;
   std::vector<std::string> log;  // worth a line in the node's log
   Instant wake_at = Instant::max();
@@ -340,7 +340,8 @@ class Core {
   void set_clock_source(ClockSource source, Now now);
   // How far delays can put this node's time from another replica's. Purges wait that much longer.
   void set_clock_error(std::int64_t error_ms);
-  void write(WriteRequest request, Now now);
+  // It moves from the request only if it has to keep it, so a caller may reuse the buffers.
+  void write(WriteRequest&& request, Now now);
   void read(const ReadRequest& request, Now now);
   // A read with R = 1 on a node that holds the key, without a ticket: settled row, an empty
   // one if there is none; null: read() must be asked. Good until the next call. In a causal
@@ -350,9 +351,6 @@ class Core {
                        const Context* since = nullptr);
   // The same with conflict=merge.
   const Result* query_here(const ReadRequest& request, Now now);
-  // A write with W = 1 on a node that holds the key, without a ticket, where no disk is waited for:
-  // done, or null if write() must be asked. Good until the next input.
-  const Result* write_here(const WriteRequest& request, Now now);
   // Asks memory for the rows of writes that follow (table.h): kFetch at a time.
   struct Wanted {
     PartitionId partition;
@@ -370,7 +368,10 @@ class Core {
   void step(Message message, Now now);
   void persisted(std::uint64_t ticket, Now now);  // every batch up to and including this one
   void tick(Now now);  // call at or after Output::wake_at; harmless at any time
-  // Before an orderly stop: the next drain writes and syncs everything. Then no more requests.
+  // An orderly stop begins: from now on, forwarded writes are sent back to go to another replica.
+  void begin_stop();
+  bool has_requests() const;  // that have not ended, or whose results no drain has returned
+  // Ends an orderly stop: the next drain writes and syncs everything. Then no more requests.
   void flush();
   // The next drain writes this partition's changes, without waiting for its interval.
   void write_changes(PartitionId partition);

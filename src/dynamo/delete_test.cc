@@ -186,6 +186,7 @@ TEST(Deletes, WhatOnlyAStandInHasIsNoOldNews) {
   request.value = "v";
   request.w = 2;
   request.sloppy = true;
+  cluster.store_bounds(1);
   cluster.write(1, request);
   cluster.settle();
   ASSERT_EQ(cluster.core(4).stats().hints, 1u);

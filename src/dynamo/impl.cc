@@ -173,6 +173,7 @@ void Core::Impl::attend(bool ever) {
 void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
   Peer& peer = self.peers[node];
   const bool was_up = std::exchange(peer.up, up);
+  peer.is_stopping = false;
   if (!up) {
     ++self.stats.disconnects;
     return;

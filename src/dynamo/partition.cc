@@ -60,6 +60,7 @@ Nodes Partition::coordinators_up() const {
     const bool found = !up.empty();
     for (const NodeId node : owners.coordinators()) {
       if (!found && node != self->id.node && self->peers.is_up(node) &&
+          !self->peers.is_stopping(node) &&
           (!must_stay ||
            (owners.stays(node) && (config.others.empty() || !self->ranking.is_silent(node))))) {
         up.push_back(node);
@@ -98,11 +99,11 @@ void Partition::acknowledge(const Message& rows) {
   if (rows.wants_sync && !config.fsync) {
     sync();  // the durability is changing, and the sender has another setting
   }
-  if ((config.fsync || rows.wants_sync) && !KVORUM_MUTANT(kAckRowsEarly)) {
-    self->outbox.send_after_persist(std::move(done));
-  } else {
-    self->outbox.send(std::move(done));
+  if (KVORUM_MUTANT(kAckRowsEarly)) {
+    return self->outbox.send(std::move(done));
   }
+  write_now();  // also if the message changed nothing: its records may have arrived before
+  self->outbox.send_after_persist(std::move(done));
 }
 
 void Partition::store(ByteView key, const Row& row) {
@@ -128,6 +129,13 @@ void Partition::on_stored(bool needs_scan) {
 void Partition::store_cut() {
   write_cut = true;
   ready.unwritten.add();
+}
+
+void Partition::write_now() {
+  if (table.changed() > 0) {
+    write_changes = true;
+    self->disk.write_now();
+  }
 }
 
 // A batch with the cut has all changed records, and its sync covers all earlier batches.

@@ -85,6 +85,7 @@ struct Partition {
   bool answer_keys(const Message& message, Message& answer);
   bool answer_hashes(const Message& message, Message& answer);
   void store_cut();  // with the next write to disk
+  void write_now();  // writes its changed records to the log in this iteration
   void sync();       // writes and syncs all records in this iteration
 
   // agreement.cc: none yet, around the time of a request with that ReadRequest::after
@@ -102,7 +103,7 @@ struct Partition {
   std::uint64_t last_counter = 0;  // of the last write that this node coordinated here
   std::map<NodeId, Pair> pairs;    // changed by Rounds and Core::peer()
   bool write_cut = false;          // set by store_cut()
-  bool write_changes = false;      // set by Core::write_changes()
+  bool write_changes = false;      // set by write_now()
 
   Cover cover{*this};
   CutTracker stable{*this};

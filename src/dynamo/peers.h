@@ -18,6 +18,7 @@ struct Chain {             // of rows messages without a gap (cover.cc)
 
 struct Peer {
   bool up = false;
+  bool is_stopping = false;  // it has refused a forwarded write for that reason
   std::optional<Incarnation> incarnation;
   Chain chain;  // of its rows messages to us
 };
@@ -41,6 +42,10 @@ class Peers {
   bool is_up(NodeId node) const {
     const auto at = peers_.find(node);
     return node == self_ || (at != peers_.end() && at->second.up);
+  }
+  bool is_stopping(NodeId node) const {
+    const auto at = peers_.find(node);
+    return at != peers_.end() && at->second.is_stopping;
   }
   bool is_current(ReplicaId replica) const { return chain(replica) != nullptr; }
 

@@ -94,6 +94,7 @@ struct Self {
   Row long_row;                   // scratch of all tables, until the end of the iteration
   ClockSource clock_source = ClockSource::kLeader;
   DiskState disk_state = DiskState::kWorking;
+  bool stopping = false;  // Core::begin_stop()
   bool flushing = false;  // in this turn
   bool flushed = false;   // nothing is issued any more
 };

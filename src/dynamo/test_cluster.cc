@@ -192,15 +192,29 @@ void Cluster::evict(Node& node) {
 std::uint64_t Cluster::write(unsigned id, WriteRequest request) {
   request.ticket = ++tickets_;
   request.partition = request.partition ? request.partition : kPartition;
-  if (const auto* here = core(id).write_here(request, now(id))) {
-    Result result = *here;
-    result.ticket = tickets_;
-    node(id).results.emplace(tickets_, std::move(result));
-  } else {
-    core(id).write(std::move(request), now(id));
-  }
+  const bool is_local = request.w == 1 && !config_.fsync;
+  core(id).write(std::move(request), now(id));
   collect(node(id));
+  if (is_local && !node(id).disk_paused) {
+    finish_writes(id);
+  }
   return tickets_;
+}
+
+void Cluster::store_bounds(unsigned id) { put_now(id, "bounds", "v"); }
+
+void Cluster::finish_writes(unsigned id) {
+  while (!node(id).queue.empty()) {
+    write_disk(id);
+  }
+}
+
+void Cluster::finish_writes() {
+  for (auto& [id, one] : nodes_) {
+    if (one.core && !one.disk_paused) {
+      finish_writes(id.value());
+    }
+  }
 }
 
 std::uint64_t Cluster::put(unsigned id, const std::string& key, const std::string& value,
@@ -629,7 +643,7 @@ void fill(Cluster& cluster, unsigned id, int from, int to) {
     request.partition = kPartition;
     request.key = fmt::format("key{}", i);
     request.value = fmt::format("a value of some length, number {}", i);
-    cluster.core(id).write(request, cluster.now(id));
+    cluster.core(id).write(std::move(request), cluster.now(id));
   }
   cluster.settle();
 }

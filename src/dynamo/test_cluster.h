@@ -89,6 +89,7 @@ class Cluster {
   ReplicaId replica(unsigned id) { return {NodeId(id), node(id).incarnation}; }
 
   // Requests; the answer is in results() under the ticket. Everything that steps also drains.
+  // A write that needs only its coordinator's log gets it at once, unless that disk is paused.
   std::uint64_t write(unsigned id, WriteRequest request);
   std::uint64_t put(unsigned id, const std::string& key, const std::string& value, unsigned w = 1);
   std::uint64_t del(unsigned id, const std::string& key, unsigned w = 1);
@@ -100,6 +101,7 @@ class Cluster {
                       unsigned w = 1);
   std::string del_now(unsigned id, const std::string& key, unsigned w = 1);
   std::string get_now(unsigned id, const std::string& key, unsigned r = 1);
+  void store_bounds(unsigned id);  // so that the next writes are not synced together with them
   std::string at(unsigned id, const std::string& key);  // in its own table
   std::string show(unsigned id, const Row& row);
   std::string show(unsigned id, const Result& result);
@@ -109,8 +111,10 @@ class Cluster {
   void drain(unsigned id);
   void deliver(const Message& message);  // even over a cut link
   bool deliver_at(std::size_t position);
-  void write_disk(unsigned id);  // the disk finishes its oldest batch
-  void read_disk(unsigned id);   // the disk answers what it was asked first
+  void write_disk(unsigned id);     // the disk finishes its oldest batch
+  void finish_writes(unsigned id);  // ... all of them
+  void finish_writes();             // on every disk that is not paused
+  void read_disk(unsigned id);      // the disk answers what it was asked first
   // Replaces the stored rows with the present ones, so that patched records can become cold. The
   // patches stay, as in a log that is not trimmed yet. Does nothing while writes are pending.
   void checkpoint(unsigned id);

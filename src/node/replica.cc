@@ -8,9 +8,9 @@
 #include "base/mutant.h"
 #include "model/cluster/meta.h"
 #include "model/command.h"
-#include "node/base/auth/users_change.h"
 #include "node/base/cluster/keyspace_names.h"
 #include "node/base/cluster/limit_settings.h"
+#include "node/base/cluster/metadata_change.h"
 #include "node/base/observer.h"
 #include "node/replication/ordered/partition.h"
 
@@ -267,7 +267,7 @@ void Replica::begin_shutdown(Now now) {
   staleness_.meter().report_now();
   failover_.begin_shutdown([this] {
     leaderless_.coordinator.flush();
-    leaderless_.replica.stop();
+    leaderless_.replica.stop(cluster_.clock.now());
     blocking_.waiters.begin_shutdown();
     forwarding_.hosted.begin_shutdown();
     dispatch_.replica_waits.begin_shutdown();
@@ -334,7 +334,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   }
   if (auth_.users.synchronize()) {
     query_.server.retry_held();
-    wake_users_changes(sessions_, runtime_);
+    wake_metadata_changes(sessions_, runtime_, kUsersRowKey);
   }
   auth_.peers.synchronize();
   cluster_.bootstrap_settings.synchronize();
@@ -359,6 +359,7 @@ void Replica::refresh_metadata() {
     dispatch_.transactions.abort_in_new_keyspaces(sessions_, first_new);
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
+    share_stored_flushes();
     query_.server.retry_held();
     policies_.wake_waiting();
     eviction_.on_metadata();
@@ -377,6 +378,15 @@ void Replica::refresh_metadata() {
   leaderless_.fencing.refresh();
   transitions_.on_metadata();
   placement_.tick();
+}
+
+void Replica::share_stored_flushes() {
+  const bool were_stored = cluster_.metadata.has_stored_flushes();
+  cluster_.metadata.set_stored_flushes(leaderless_.replica.has_stored_flushes());
+  if (!were_stored && cluster_.metadata.has_stored_flushes()) {
+    query_.server.retry_held();
+    wake_metadata_changes(sessions_, runtime_, kKeyspacesRowKey);
+  }
 }
 
 void Replica::refresh_members() {

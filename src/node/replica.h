@@ -124,6 +124,7 @@ class Replica final : public Node {
   // Has each module adopt what group 0 has applied.
   void refresh_metadata();
   void refresh_members();
+  void share_stored_flushes();
   // Sends the iteration's disk work as one job under one ticket.
   void submit(store::Batch batch, Output& out);
   std::uint64_t add_write_job(store::Batch&& batch, Output& out);  // returns its ticket

@@ -220,6 +220,7 @@ void Replica::step(DiskDone done, Now now) {
     partitions_.ready().each(
         [&](Partition& partition) { partition.persisted(written->ticket, now); });
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
+    share_stored_flushes();
     members_.recovery.persisted(written->ticket);
     members_.rollback.persisted(written->ticket);
     if (written->sync_time) {

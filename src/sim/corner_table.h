@@ -25,7 +25,7 @@ inline constexpr Corner kRareCorners[] = {
     // A replica that lost a row and one that never had it are asked for it together.
     {"lost-record",
      "free_clients=16 free_operations=4000 free_keys=16 free_think_us=30000 free_level=2 "
-     "read_percent=85 give_up_ms=100 disk_mean_us=20000 crash_ms=300 power_percent=0 "
+     "read_percent=85 give_up_ms=100 disk_mean_us=20000 crash_ms=300 power_percent=100 "
      "fault_for_ms=600"},
     // A read follows a write of its connection that others have long overwritten.
     {"overwritten-write",
@@ -62,7 +62,7 @@ inline constexpr Corner kRareCorners[] = {
     // A causal client has seen a crashed node's counter in one partition, and reads another.
     {"crashed-counter",
      "nodes=5 free_clients=6 free_keys=8 free_think_us=600000 talk_percent=100 "
-     "crash_ms=1000 power_percent=0 fault_for_ms=300 faults_end_ms=15000"},
+     "crash_ms=1000 power_percent=50 fault_for_ms=300 faults_end_ms=15000"},
     // Partitions move while some nodes are late to hear of it, and rows are late to arrive.
     {"late-placement",
      "nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
@@ -315,6 +315,18 @@ inline constexpr Corner kCommonCorners[] = {
     {"recovery",
      "nodes=5 clients=2 operations=300 think_us=40000 catalog_clients=3 lose_majority_ms=1500 "
      "clog_ms=200 cut_ms=500 fault_for_ms=500 faults_end_ms=5000"},
+    // Processes die while only their coordinator has the latest leaderless writes.
+    {"killed-coordinator",
+     "free_clients=8 free_operations=1500 free_keys=16 free_think_us=20000 give_up_ms=300 "
+     "disk_mean_us=20000 cut_ms=300 crash_ms=300 power_percent=0 fault_for_ms=300"},
+    // Nodes stop while their leaderless requests wait for distant replicas.
+    {"stopping-coordinator",
+     "free_clients=8 free_operations=1000 free_think_us=5000 delay_mean_us=10000 stop_ms=500 "
+     "fault_for_ms=100"},
+    // A leaderless keyspace is flushed while a replica is unreachable or crashes.
+    {"flush-in-partition",
+     "sweepers=4 free_clients=1 free_operations=1000 free_think_us=20000 give_up_ms=300 "
+     "cut_ms=1000 crash_ms=2000 fault_for_ms=1000"},
     // Leaderless writes conflict on an unreliable network, and nodes restart.
     {"replicas",
      "free_clients=8 free_operations=1500 free_keys=4 free_think_us=10000 give_up_ms=300 "

@@ -189,6 +189,7 @@ Result<std::uint32_t> RocksStore::append(rocksdb::WriteBatch& batch, bool sync) 
   const auto before = end;
   rocksdb::WriteOptions options;
   options.sync = sync || before.bytes == 0;
+  environment_.files().expect_sync(options.sync);
   if (const auto status = db_->Write(options, &batch); !status.ok()) {
     return tl::unexpected(stop(status, "writing to"));
   }

@@ -15,6 +15,8 @@ using rocksdb::IOStatus;
 using rocksdb::Slice;
 
 constexpr std::size_t kBlockBytes = WalFileSystem::kBlockBytes;
+// Larger appends would leave too much for the next sync to write.
+constexpr std::size_t kMaxCachedBytes = std::size_t{32} << 10;
 
 std::size_t whole_blocks(std::size_t bytes) {
   return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
@@ -51,9 +53,14 @@ class ShortenedFile final : public rocksdb::FSSequentialFileOwnerWrapper {
 // The last block is written again with each append until it is full.
 class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::uint32_t number,
+  // `cached` is the same file, opened with the page cache, or null. A sync of `file` covers it.
+  WalFile(std::unique_ptr<rocksdb::FSWritableFile> file,
+          std::unique_ptr<rocksdb::FSRandomRWFile> cached, std::uint32_t number,
           WalFileSystem& system)
-      : FSWritableFileOwnerWrapper(std::move(file)), number_(number), system_(system) {
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        cached_(std::move(cached)),
+        number_(number),
+        system_(system) {
     system_.end_ = {number, 0};
   }
 
@@ -72,8 +79,7 @@ class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
     }
     std::memcpy(blocks_.data() + begun, data.data(), data.size());
     std::memset(blocks_.data() + used, 0, bytes - used);
-    auto status =
-        target()->PositionedAppend({blocks_.data(), bytes}, size_ - begun, options, context);
+    auto status = write_blocks({blocks_.data(), bytes}, size_ - begun, options, context);
     if (!status.ok()) {
       return status;
     }
@@ -105,6 +111,20 @@ class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
+  // A direct write over a dirty page writes that page first, so a synced append uses the cache too
+  // if the one before has left its last block there. Only a direct write can wait for free space.
+  IOStatus write_blocks(const Slice& blocks, std::uint64_t offset, const IOOptions& options,
+                        IODebugContext* context) {
+    const bool is_cached = cached_ != nullptr && (!system_.expects_sync_ || is_dirty_) &&
+                           blocks.size() <= kMaxCachedBytes && offset + blocks.size() <= end_ &&
+                           cached_->Write(offset, blocks, options, context).ok();
+    is_dirty_ = is_cached && !system_.expects_sync_;
+    return is_cached ? IOStatus::OK()
+                     : target()->PositionedAppend(blocks, offset, options, context);
+  }
+
+  const std::unique_ptr<rocksdb::FSRandomRWFile> cached_;
+  bool is_dirty_ = false;
   const std::uint32_t number_;
   WalFileSystem& system_;
   std::uint64_t size_ = 0;               // of what was appended
@@ -139,7 +159,9 @@ IOStatus WalFileSystem::NewWritableFile(const std::string& name,
     status = target()->NewWritableFile(name, options, file, context);
   }
   if (status.ok()) {
-    *file = std::make_unique<WalFile>(std::move(*file), *number, *this);
+    std::unique_ptr<rocksdb::FSRandomRWFile> cached;
+    target()->NewRandomRWFile(name, options, &cached, context).PermitUncheckedError();
+    *file = std::make_unique<WalFile>(std::move(*file), std::move(cached), *number, *this);
   }
   return status;
 }

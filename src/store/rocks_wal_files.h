@@ -2,6 +2,7 @@
 // so that a sync changes no file size and no extent. The file system then has nothing of its own
 // to commit: a sync takes less time of both kinds. They are written around the page cache, block by
 // block: they are hardly ever read before the next start, and a sync has no pages to collect.
+// Small unsynced writes go through the cache instead, so that they do not wait for the device.
 //
 // And how long they stay: until the store removes them, since entries of logs stand in them alone.
 //
@@ -61,12 +62,15 @@ class WalFileSystem final : public rocksdb::FileSystemWrapper {
     std::uint64_t bytes = 0;
   };
   const End& end() const { return end_; }
+  // Whether a sync follows the next append at once. Writing thread.
+  void expect_sync(bool expects) { expects_sync_ = expects; }
 
  private:
   friend class WalFile;
 
   const Blocks zeros_;
   End end_;
+  bool expects_sync_ = true;
   std::map<std::string, std::uint64_t, std::less<>> ends_;  // of files with a hidden tail, by name
   std::mutex mutex_;
   std::map<std::uint32_t, std::string> unneeded_;  // and their paths

@@ -73,10 +73,11 @@ std::vector<std::string> describe_losses(const Losses& losses) {
     }
   };
   add("lost", losses.permitted_misses,
-      "in a crash, unless a deletion was not recorded. Their durability allows that, because they "
+      "in a power failure, unless a deletion was not recorded. Their durability allows that, "
+      "because they "
       "were not synced yet; durability=fsync prevents it");
   add("lost", losses.permitted - losses.permitted_misses,
-      "in a crash. Their durability allows that, because they were not synced yet; "
+      "in a power failure. Their durability allows that, because they were not synced yet; "
       "durability=fsync prevents it");
   add("lost", losses.forbidden,
       "after a restart. They were synced, so their durability does not allow that while their "
@@ -85,7 +86,7 @@ std::vector<std::string> describe_losses(const Losses& losses) {
       "after a restart. They were synced, so their durability does not allow that, but a deletion "
       "or write that was not recorded may explain it");
   add("unchecked", losses.unverified,
-      "that a crash could have lost. A node was not recorded later, and no read with an "
+      "that a power failure could have lost. A node was not recorded later, and no read with an "
       "overlapping quorum followed");
   return lines;
 }

@@ -179,7 +179,7 @@ TEST(LiveSettings, AWriteIsStillSyncedIfFsyncEndsInItsIteration) {
   request.ticket = 99;
   request.partition = kPartition;
   request.key = "k";
-  cluster.core(1).write(request, cluster.now(1));
+  cluster.core(1).write(std::move(request), cluster.now(1));
   set_fsync(cluster, 1, false);
   cluster.drain(1);
   cluster.settle();

@@ -65,10 +65,10 @@ bool Reads::complete_merged(Partition& partition, std::uint64_t id, Read& read) 
     answered.push_back(answer.node);
     const Context& theirs = read.row_of(answer).context;
     const bool is_own = answer.node == self_.id.node;
-    if (theirs.covers(ours) || (is_own && !partition.config.fsync) ||
-        KVORUM_MUTANT(kNoReadRepair)) {
+    if (theirs.covers(ours) || (is_own && !waits) || KVORUM_MUTANT(kNoReadRepair)) {
       read.have.push_back(answer.node);
     } else if (is_own) {
+      partition.write_now();
       self_.disk.add_copy(id);
     } else {
       ++self_.stats.read_repairs;

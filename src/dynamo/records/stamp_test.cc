@@ -47,7 +47,7 @@ TEST(Stamps, NothingIsIssuedBeforeTheDiskHasTheBound) {
   cluster.settle();
   EXPECT_EQ(cluster.result(1, ticket), nullptr);
   EXPECT_EQ(cluster.at(1, "k"), "nothing");
-  cluster.write_disk(1);
+  cluster.finish_writes(1);
   ASSERT_NE(cluster.result(1, ticket), nullptr);
   EXPECT_EQ(cluster.result(1, ticket)->ended, Ended::kDone);
   // A disk that stays away: definite, as nothing was done.

@@ -168,6 +168,7 @@ TEST(Causal, WritesThatAreGoneForGoodEndTheSession) {
   cluster.run_for(2s);
   Session session(cluster);
   cluster.isolate(1);
+  cluster.store_bounds(1);
   session.put(1, "k", "lost");
   EXPECT_THAT(session.get(2, "k"), HasSubstr("retry later"));
   cluster.crash(1);
@@ -187,6 +188,7 @@ TEST(Causal, ANodeWithoutAReplicaTellsWhatIsLost) {
   cluster.run_for(2s);
   Session session(cluster);
   cluster.isolate(1);
+  cluster.store_bounds(1);
   session.put(1, "k", "lost");
   EXPECT_THAT(session.get(4, "k"), HasSubstr("retry later"));
   cluster.crash(1);
@@ -223,6 +225,7 @@ TEST(Causal, ALostQuestionIsWaitedForAsLongAsSomebodyMayHaveIt) {
     cluster.config().everywhere = everywhere;
     cluster.configure();
     cluster.run_for(2s);
+    cluster.store_bounds(1);
     Session talks(cluster);
     cluster.loses = [](const Message& message) { return message.from == NodeId(1); };
     talks.put(1, "question", "why");

@@ -208,7 +208,7 @@ void Writes::on_write(const Message& message) {
   write->asker = {message.from, message.incarnation};
   write->asker_id = message.id;
   write->deadline = self_.now.mono + self_.options.request_timeout;
-  begin(std::move(write));
+  self_.stopping ? refuse(*write, stopping_error()) : begin(std::move(write));
 }
 
 void Writes::answer(const Write& write) {
@@ -231,8 +231,13 @@ void Writes::on_write_done(const Message& message) {
       !decode_result(message.command, receiver, result) || receiver != self_.id.incarnation) {
     return;  // an earlier incarnation's counter may have been at the same number
   }
-  const auto write = std::move(at->second);
+  auto write = std::move(at->second);
   writes_.erase(at);
+  if (result.ended == Ended::kRefused && result.why == stopping_error().detail) {
+    self_.peers[message.from].is_stopping = true;
+    write->forwarded = false;
+    return begin(std::move(write));
+  }
   result.ticket = write->request.ticket;
   result.synced = write->synced;
   if (write->asker.node == NodeId()) {

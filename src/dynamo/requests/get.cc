@@ -311,8 +311,8 @@ bool Reads::ask_again(std::uint64_t id) {
         restart(id);
         return false;
       }
-      if (read.writes_back && read.merged && skips_own_copy(*partition, read)) {
-        write_to_unasked(id, read, *partition, *read.merged);
+      if (read.writes_back && !KVORUM_MUTANT(kReadWaitsForDisk)) {  // a disk may have stalled
+        write_to_unasked(id, read, *partition, read.merged ? &*read.merged : nullptr);
       }
       ask_more(*partition, id, read, true);
       if (!read.answers.empty() && lacks_seen(*partition, read)) {

@@ -72,6 +72,7 @@ TEST(Light, WhatWasWrittenHereMeanwhileIsToldWhenAnotherOneHasIt) {
   ASSERT_EQ(cluster.result(1, ticket), nullptr);
   while (cluster.result(1, ticket) == nullptr && !cluster.network().empty()) {
     cluster.deliver_at(0);
+    cluster.finish_writes();
   }
   ASSERT_NE(cluster.result(1, ticket), nullptr);
   EXPECT_EQ(cluster.show(1, *cluster.result(1, ticket)), "new");
@@ -228,13 +229,14 @@ TEST(Light, AValueThatLeftMemoryMeanwhileIsFetched) {
   Cluster cluster(setup);
   cluster.run_for(2s);
   const std::string value(200, 'v');
-  cluster.put(1, "k", value, 3);
-  ASSERT_TRUE(cluster.run_until(
-      [&] { return cluster.at(2, "k") == value && cluster.at(3, "k") == value; }, 20ms));
+  cluster.node(1).disk_paused = true;  // or the value would leave memory at once
+  cluster.put(1, "k", value, 2);
+  cluster.settle();
   std::uint64_t ticket = 0;
   ask(cluster, ticket);
   const Message held = of_type(cluster.network(), MessageType::kRead).front();
   cluster.loses = [](const Message& message) { return message.type == MessageType::kRead; };
+  cluster.node(1).disk_paused = false;
   ASSERT_TRUE(cluster.run_until([&] { return cluster.core(1).stats().cold > 0; }, 400ms));
   cluster.loses = nullptr;
   cluster.deliver(held);

@@ -29,7 +29,8 @@ Error why_unstamped(const Self& self) {
 
 }  // namespace
 
-// Those who store nothing of the partition are stand-ins, or have given it up since.
+// Those who store nothing of the partition are stand-ins, or have given it up since. They have
+// a write only in memory, so they make no quorum without a replica.
 bool Writes::has_quorum(const Partition& partition, const WriteRequest& request,
                         std::span<const NodeId> acked) {
   const auto is_met = [&](const Owners::Set& set) {
@@ -37,44 +38,26 @@ bool Writes::has_quorum(const Partition& partition, const WriteRequest& request,
     for (const NodeId node : acked) {
       count += has_node(set, node) || (request.sloppy && !partition.has_replica(node)) ? 1 : 0;
     }
-    return count >= acks_needed(partition, request, set);
+    return count >= acks_needed(partition, request, set) &&
+           (!request.sloppy || std::ranges::find_first_of(acked, set) != acked.end());
   };
   return KVORUM_MUTANT(kOneQuorum) ? is_met(partition.config.replicas)
                                    : partition.owners.every_quorum(is_met);
 }
 
-void Writes::write(WriteRequest request) {
+void Writes::write(WriteRequest&& request) {
+  if (write_light(request)) {
+    return;
+  }
   auto write = std::make_unique<Write>();
   write->request = std::move(request);
   write->deadline = self_.now.mono + self_.options.request_timeout;
   begin(std::move(write));
 }
 
-// If this node alone is a quorum, only overload can refuse the write.
-const Result* Writes::write_here(const WriteRequest& request) {
-  Partition* partition = partitions_.find(request.partition);
-  if (partition == nullptr || !partition->coordinates || partition->config.fsync ||
-      request.w != 1 || !waiting_.empty() ||
-      !has_quorum(*partition, request, {&self_.id.node, 1}) || is_overloaded()) {
-    return nullptr;
-  }
-  if (partition->cover.is_behind(request) || partition->kind().lacks_values(*partition, request)) {
-    return nullptr;
-  }
-  patch_.clear();
-  if (!partition->kind().try_write(*partition, request, written_, patch_)) {
-    return nullptr;
-  }
-  self_.frontiers.unconfirmed().require(request.partition, written_.dot.counter);
-  spread(*partition, request, patch_, 0);
-  written_.acks = 1;
-  written_.coordinator = self_.id.node;
-  return &written_;
-}
-
 // The scan finds the record again if this does not get to it.
 void Writes::collect_garbage(PartitionId partition, Bytes key) {
-  if (self_.flushed || open() >= kRequests / 2) {
+  if (self_.stopping || open() >= kRequests / 2) {
     return;
   }
   auto write = std::make_unique<Write>();
@@ -86,11 +69,9 @@ void Writes::collect_garbage(PartitionId partition, Bytes key) {
 }
 
 void Writes::end_turn() {
-  trim(written_.row);
-  for (Bytes* scratch : {&written_.reply, &patch_}) {
-    if (scratch->capacity() > kScratchBytes) {
-      Bytes().swap(*scratch);
-    }
+  close_lights();
+  if (patch_.capacity() > kScratchBytes) {
+    Bytes().swap(patch_);
   }
 }
 
@@ -154,9 +135,8 @@ void Writes::stamp_waiting() {
 
 void Writes::refuse_waiting() {
   for (const auto& write : waiting_) {
-    refuse(*write, self_.disk_state == DiskState::kStalled
-                       ? stalled_disk_error(self_.id.node)
-                       : Error{ErrorCode::kNoQuorum, "the node is shutting down"});
+    refuse(*write, self_.disk_state == DiskState::kStalled ? stalled_disk_error(self_.id.node)
+                                                           : stopping_error());
   }
   waiting_.clear();
 }
@@ -248,9 +228,10 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   has_witness
       ? unconfirmed.add(counter, {request.partition, previous, partition.witnesses(self_.id.node)})
       : unconfirmed.require(request.partition, counter);
-  const bool waits = write->synced || needs_others;
-  const std::uint64_t id = waits ? self_.timers.set() : 0;
-  spread(partition, request, write->patch, id);
+  const std::uint64_t id = self_.timers.set();
+  // Otherwise the other replicas acknowledge only if send_again() asks them.
+  const bool wants_acks = write->synced || needs_others || self_.disk_state != DiskState::kWorking;
+  spread(partition, request, write->patch, wants_acks ? id : 0);
   if (write->asker.node != NodeId()) {
     // It holds no replica, so its next read may ask any of them: they had better have this by then.
     for (const NodeId node : partition.owners.all()) {
@@ -261,14 +242,11 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
     partition.sync();
     partition.sends.request_sync();
   }
-  if (write->synced) {
-    self_.disk.add_copy(id);
-  } else {
-    write->acked.push_back(self_.id.node);
+  if (write->collects && !wants_acks) {
+    return;
   }
-  if (!waits) {
-    return finish(*write, Ended::kDone);
-  }
+  partition.write_now();
+  self_.disk.add_copy(id);
   self_.timers.hedge(id);
   writes_.emplace(id, std::move(write));
 }
@@ -317,6 +295,7 @@ void Writes::spread(Partition& partition, const WriteRequest& request, ByteView 
 
 // To the replicas that have not acknowledged it: the row as it stands now.
 bool Writes::send_again(std::uint64_t id) {
+  grow_lights(id);
   const auto at = writes_.find(id);
   if (at == writes_.end() || at->second->forwarded) {
     return false;
@@ -372,7 +351,7 @@ Nodes Writes::stand_ins(const Partition& partition, ByteView key) const {
 bool Writes::ack(std::uint64_t id, NodeId node) {
   const auto at = writes_.find(id);
   if (at == writes_.end()) {
-    return false;
+    return finish_lights(id);
   }
   Write& write = *at->second;
   if (std::find(write.acked.begin(), write.acked.end(), node) != write.acked.end()) {

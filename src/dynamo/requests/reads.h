@@ -178,8 +178,9 @@ class Reads {
   // Whether this node's disk is faulty, and the other replicas are a quorum of the read.
   bool avoids_disk(const Partition& partition, const ReadRequest& request) const;
   bool skips_own_copy(const Partition& partition, const Read& read) const;
+  // Without `row`, it sends this node's record.
   void write_to_unasked(std::uint64_t id, const Read& read, Partition& partition,
-                        const Row& row) const;
+                        const Row* row) const;
   bool write_back(std::uint64_t id, Read& read, Partition& partition, const Row& whole);
   void print_to_others(Partition& partition, ByteView key, KeyPrint print,
                        std::span<const NodeId> answered);

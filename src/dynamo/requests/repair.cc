@@ -28,12 +28,20 @@ bool Reads::skips_own_copy(const Partition& partition, const Read& read) const {
 }
 
 void Reads::write_to_unasked(std::uint64_t id, const Read& read, Partition& partition,
-                             const Row& row) const {
+                             const Row* row) const {
+  const Bytes& key = read.request.key;
+  if (row == nullptr && partition.table.is_cold(key)) {
+    return;
+  }
   Bytes encoded;
-  encode(row, encoded);
+  if (row != nullptr) {
+    encode(*row, encoded);
+  } else {
+    encoded = partition.kind().whole(partition, key);
+  }
   for (const NodeId node : partition.owners.readable()) {
     if (node != self_.id.node && self_.peers.is_up(node) && !read.has_answered(node)) {
-      partition.sends.add_row(kForReadRepair, node, read.request.key, encoded, id);
+      partition.sends.add_row(kForReadRepair, node, key, encoded, id);
     }
   }
 }
@@ -62,7 +70,7 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
       continue;
     }
     if (skips_own_copy(partition, read)) {
-      write_to_unasked(id, read, partition, whole);
+      write_to_unasked(id, read, partition, &whole);
       if (read.lacks_room) {  // otherwise this node's next write should replace what was read
         self_.clock.note(whole);
         continue;
@@ -71,10 +79,9 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     Row ours = whole;
     const bool cold = self_.plain_records.absorb(partition, read.request.key, ours).cold;
     CHECK(!cold, "a read goes on without the values of its row");  // on_read_done() waited for them
-    if (partition.config.fsync) {
+    if (waits) {
+      partition.write_now();
       self_.disk.add_copy(id);
-    } else {
-      read.have.push_back(answer.node);
     }
   }
   if (partition.mine) {

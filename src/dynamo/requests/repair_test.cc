@@ -357,6 +357,7 @@ TEST(Incarnation, OneThatLostItsWriteDoesNotBuryItWithTheNext) {
   Cluster cluster(setup);
   cluster.run_for(2s);
   cluster.isolate(3);
+  cluster.store_bounds(1);
   ASSERT_EQ(cluster.put_now(1, "k", "old", 2), "old");
   cluster.crash(1);
   cluster.isolate(1);
@@ -382,6 +383,7 @@ TEST(ReadRepair, AnAnswerToAnEarlierAttemptSaysNothingOfANewerRow) {
   cluster.start(3);  // the read begins again, with the new row
   while (cluster.result(1, ticket) == nullptr && cluster.depart()) {
     cluster.deliver_at(0);
+    cluster.finish_writes();
   }
   ASSERT_NE(cluster.result(1, ticket), nullptr);
   EXPECT_EQ(cluster.show(1, *cluster.result(1, ticket)), "new");

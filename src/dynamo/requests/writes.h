@@ -39,6 +39,9 @@ struct Write {
   std::optional<WallMs> unconfirmed;  // a later one that had passed when it was executed
 };
 
+// The node that has forwarded a write recognizes this refusal by its text.
+inline Error stopping_error() { return {ErrorCode::kNoQuorum, "the node is shutting down"}; }
+
 // The answer to a forwarded request (forward.cc).
 Bytes encode_result(Incarnation receiver, const Result& result);
 bool decode_result(ByteView bytes, Incarnation& receiver, Result& result);
@@ -48,14 +51,15 @@ class Writes {
   Writes(Self& self, Partitions& partitions, Hints& hints, Reads& reads)
       : self_(self), partitions_(partitions), hints_(hints), reads_(reads) {}
 
-  void write(WriteRequest request);
-  const Result* write_here(const WriteRequest& request);
+  void write(WriteRequest&& request);
   void collect_garbage(PartitionId partition, Bytes key);
   // A write's read of other replicas has ended, or the partition has moved away during it.
   void go_on(std::unique_ptr<Write> write, std::optional<Error> failure = std::nullopt);
 
-  std::size_t open() const { return writes_.size() + waiting_.size() + order_.waiting(); }
-  bool has(std::uint64_t id) const { return writes_.contains(id); }
+  std::size_t open() const {
+    return writes_.size() + waiting_.size() + order_.waiting() + light_count_;
+  }
+  bool has(std::uint64_t id) const { return writes_.contains(id) || lights_.contains(id); }
   bool wait() const { return !waiting_.empty(); }  // for bounds, the clock, or a row's values
   // Whether a write with this deadline or an earlier one waits here, or for its coordinator.
   bool has_unstored(Instant deadline) const;
@@ -82,6 +86,12 @@ class Writes {
     std::uint64_t highest = 0;
     std::deque<bool> taken;  // front: highest
   };
+  struct Lights {  // the light writes of one iteration, which share a number (light_writes.cc)
+    Instant deadline;
+    std::vector<Result> results;
+    std::vector<PartitionId> partitions;
+    KeyList keys;
+  };
   void begin(std::unique_ptr<Write> write);
   void refuse(Write& write, Error error) { finish(write, Ended::kRefused, std::move(error)); }
   bool is_overloaded() const;
@@ -95,6 +105,11 @@ class Writes {
   void finish(Write& write, Ended ended, Error error = {});
   void report(Write& write);
   void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // see causal.cc
+  // light_writes.cc. False: the write is not light, or the number is not that of light writes.
+  bool write_light(const WriteRequest& request);
+  void close_lights();
+  bool finish_lights(std::uint64_t id);
+  void grow_lights(std::uint64_t id);
   // agreement.cc
   static void note_unconfirmed(const Partition& partition, Write& write);
   void confirm(Write& write);  // moves from it
@@ -114,8 +129,10 @@ class Writes {
   std::map<ReplicaId, Forwarder> forwarders_;
   std::deque<std::pair<Instant, Message>> deferred_;  // until when
   std::size_t deferred_bytes_ = 0;
-  Result written_;  // what write_here() tells of
-  Bytes patch_;     // scratch
+  Lights new_lights_;  // of this iteration
+  std::map<std::uint64_t, Lights> lights_;
+  std::size_t light_count_ = 0;
+  Bytes patch_;  // scratch
 };
 
 }  // namespace kvorum::dynamo

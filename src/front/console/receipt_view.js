@@ -7,7 +7,7 @@ import { versionOf } from "./vector_view.js";
 
 /** @type {Record<string, string>} */
 const STORAGE = {
-  memory: "in memory", "disk-one": "on at least one disk", "disk-quorum": "on disk",
+  memory: "without a sync", "disk-one": "on at least one disk", "disk-quorum": "on disk",
 };
 
 /** @type {(receipt: Receipt) => string} */

@@ -58,11 +58,10 @@ QuorumRecord leaderless_quorum(const RunRecord& record, const Keyspace& keyspace
     quorum.replicas = std::max(quorum.replicas, keyspace.w);
   }
   quorum.replicas = std::min(quorum.replicas, n);
-  if (write && keyspace.flush_ms != 0) {
-    // A read of a majority can make a write count before all of its W replicas have it.
-    const auto holders = operation.ended == Ended::kOk ? quorum.replicas : n;
-    quorum.lost_ns =
-        time_of_kills(record, std::min<std::size_t>(holders, n / 2U + 1), operation.start_ns);
+  // A read of a majority can make a write count before any log has it. A kill loses no
+  // acknowledged one.
+  if (write && keyspace.flush_ms != 0 && operation.ended != Ended::kOk) {
+    quorum.lost_ns = time_of_kills(record, n / 2U + 1, operation.start_ns);
   }
   // A replica that is still refilling may answer such a read.
   if (!write && quorum.replicas == 1 && keyspace.w < n &&

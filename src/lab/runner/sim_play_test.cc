@@ -171,7 +171,7 @@ TEST(SimPlay, WritesOnBothSidesOfAHeldLinkAreInConflictAndSettledAlike) {
   EXPECT_EQ(finals, 8);
 }
 
-TEST(SimPlay, TheHistoryHasTheQuorumsAndWhenAWriteMayBeLost) {
+TEST(SimPlay, TheHistoryHasTheQuorumsAndKillsExcuseNoAcknowledgedWrite) {
   Scenario scenario;
   scenario.level = level(LevelKind::kQuorum);
   scenario.nodes = 5;
@@ -189,7 +189,7 @@ TEST(SimPlay, TheHistoryHasTheQuorumsAndWhenAWriteMayBeLost) {
     replicas.push_back(operation.quorum.replicas);
   }
   ASSERT_THAT(replicas, ElementsAre(3, 1, 3, 3));
-  EXPECT_EQ(record.history[0].quorum.lost_ns, record.faults.at(2).from_ns);
+  EXPECT_EQ(record.history[0].quorum.lost_ns, check::kNever);
   EXPECT_EQ(record.history[3].quorum.lost_ns, check::kNever);
 }
 

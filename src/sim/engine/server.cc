@@ -195,6 +195,7 @@ Result<std::unique_ptr<node::Node>> Server::open_node(const node::Options& optio
 void Server::crash(bool power) {
   trace_.event(events_.now(), power ? "power cut" : "kill", id_.value());
   ++epoch_;
+  power_failures_ += power || !store_->healthy() ? 1 : 0;
   disk_->crash(chances_.crashes, power);
   disk_.reset();
   fetcher_.reset();
@@ -223,6 +224,8 @@ void Server::stop() {
   node_->begin_shutdown(clock_.now(events_.now()));
   schedule(std::max(events_.now() + kWakeUp, busy_until_));
 }
+
+Instant Server::stopping_since() const { return stop_at_ - kStopPatience; }
 
 void Server::wipe() {
   CHECK(!running(), "the disk of a server that is down");

@@ -91,10 +91,12 @@ class Server final : private node::Connections {
   bool running() const { return node_ != nullptr; }
   bool frozen() const { return frozen_; }
   bool stopping() const { return stopping_; }
+  Instant stopping_since() const;
+  // How often its end may have lost unsynced writes: by a power failure, or a failed write.
+  std::uint64_t power_failures() const { return power_failures_; }
   bool wiped() const { return lost_ != nullptr; }
   Instant wiped_at() const { return wiped_at_; }  // the last time; the minimum if never
   Incarnation incarnation() const { return incarnation_; }
-  std::uint64_t exits() const { return epoch_; }  // of its process, for any reason
   const ShortScans& short_scans() const { return short_scans_; }
   bool damaged() const { return store_->damaged(); }
   // Over all its starts, counted as INFO counts them.
@@ -230,6 +232,7 @@ class Server final : private node::Connections {
   node::Output out_;
   std::uint64_t messages_sent_ = 0;
   std::uint64_t disk_syncs_ = 0;
+  std::uint64_t power_failures_ = 0;
   std::vector<Input> inbox_;
   std::vector<Request> held_;  // of clients that are not read from
   std::map<ConnId, std::unique_ptr<Conn>> conns_;

@@ -108,6 +108,7 @@ void Versions::begin_life(const Server& server, bool same_disk) {
       came_back(server, *key, row == nullptr ? dynamo::Row() : whole(*row), same_disk);
     }
   }
+  power_failures_[server.id()] = server.power_failures();
 }
 
 // Of what the node had, perhaps less is left.
@@ -131,12 +132,15 @@ void Versions::came_back(const Server& server, Key& key, const dynamo::Row& row,
     }
     made_.at(dot).on_disk_of.erase(server.id());
     made_.at(dot).dropped_in_crash = true;
+    made_.at(dot).dropped_with_disk |=
+        !same_disk || power_failures_[server.id()] != server.power_failures();
     const bool elsewhere = std::any_of(key.at.begin(), key.at.end(), [&](const auto& item) {
       return item.first != server.id() && item.second.context.covers(dot) &&
              !is_filling(*table_.find(key.keyspace), key.partition, item.first);
     });
     if (!elsewhere) {
       lost_.insert(dot);
+      check_loss(dot);
     }
   }
   at = row;
@@ -394,6 +398,7 @@ void Versions::acknowledged(const FreeWrite& write, const FreeAck& ack, Instant 
     return;  // replaced within the turn that made it
   }
   acked_.insert(*dot);
+  check_loss(*dot);
   timestamps_.on_acknowledged(dot->replica.node, made->second.version.stamp, ack.sent, now);
   check_stands(write, made->second, *dot);
   check_shown(write, *made->second.key, *dot);

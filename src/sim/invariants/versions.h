@@ -31,8 +31,9 @@ namespace kvorum::sim {
 // was acknowledged, or read, before it began. At rest: the replicas of a partition hold the same
 // rows; what was acknowledged is there, or was replaced by a write that had seen it, or lost by the
 // keyspace's rule and stands in a ledger; what an acknowledged write replaced is not there. Exempt
-// are writes that at some moment no replica had any more; for reads, those that one has dropped,
-// too. While partitions move: an acknowledged write has its quorum in the sets that reads ask.
+// are writes that a power failure or a lost disk took from their last replica; for reads, those
+// that one has dropped, too. While partitions move: an acknowledged write has its quorum in the
+// sets that reads ask.
 class Versions {
  public:
   using Fail = std::function<void(const char* invariant, const std::string& why)>;
@@ -95,6 +96,7 @@ class Versions {
     std::size_t w = 0;                       // as acknowledged by replicas alone; 0: not so
     Share share = Share::kCount;
     bool dropped_in_crash = false;           // by some replica
+    bool dropped_with_disk = false;          // ... that had a power failure, or gave up its data
     Instant superseded_at = Instant::max();  // on the first replica
   };
   struct Moves {                    // of a keyspace
@@ -127,6 +129,7 @@ class Versions {
   void note_losers(const Server& server);
   void begin_life(const Server& server, bool same_disk);
   void came_back(const Server& server, Key& key, const dynamo::Row& row, bool same_disk);
+  void check_loss(const Dot& dot) const;
   void check_stands(const FreeWrite& write, const Made& made, const Dot& dot);
   void check_quorum(const FreeWrite& write, Made& made, const Dot& dot);
   std::string difference(const dynamo::Core& a, const dynamo::Core& b, PartitionId partition) const;
@@ -158,6 +161,7 @@ class Versions {
   std::map<PartitionId, std::vector<std::unique_ptr<Key>>> keys_;
   std::map<std::pair<std::string, std::string>, Key*> by_name_;  // keyspace, key
   std::map<NodeId, Life> lives_;
+  std::map<NodeId, std::uint64_t> power_failures_;  // of each node, before its last start
   std::map<Dot, Made> made_;
   std::map<std::string, Dot> by_value_;
   std::map<ReplicaId, std::pair<std::uint64_t, HybridTime>> newest_;

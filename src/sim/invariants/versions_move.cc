@@ -100,6 +100,17 @@ void Versions::hand_over(NodeId node, Key& key) {
   key.at.erase(at);
 }
 
+// The death of a process excuses no loss. A move that has skipped a replica does.
+void Versions::check_loss(const Dot& dot) const {
+  const auto& made = made_.at(dot);
+  const auto is_given_up = [this](NodeId node) { return given_up_.contains(node); };
+  if (acked_.contains(dot) && lost_.contains(dot) && !made.dropped_with_disk && !made.let_go &&
+      std::ranges::none_of(made.seen_by, is_given_up)) {
+    fail_("durable acknowledgements",
+          fmt::format("only processes have died, but no replica has {}", told(dot)));
+  }
+}
+
 void Versions::retired(const Server& server, bool is_destroyed) {
   if (is_destroyed) {
     refusals_.on_destroyed(server.id());

@@ -1,6 +1,8 @@
 """`kvorum audit` reports what its clients saw: stale reads, lost writes and a broken lease."""
 # Test group: processes
 
+import os
+import shutil
 import signal
 import threading
 import unittest
@@ -70,12 +72,24 @@ class StaleReads(Case):
 
 
 class LostWrites(Case):
-    def crash_after_writes(self, durability, keyspace="lww"):
+    def copy_data(self):
+        """Putting these copies back loses the later writes, as a power failure does."""
+        directories = [os.path.join(self.cluster.data, f"node{node}") for node in NODES]
+        for node in NODES:
+            self.cluster.signal(node, signal.SIGSTOP)
+        copies = {one: shutil.copytree(one, one + ".copy") for one in directories}
+        for node in NODES:
+            self.cluster.signal(node, signal.SIGCONT)
+        return copies
+
+    def crash_after_writes(self, durability, loses_power=False):
         """Returns the number of keys that are missing afterwards, and the report."""
+        keyspace = "lww"
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", keyspace, "leaderless",
                          f"durability={durability}")
         writer = self.client(1, keyspace)
         wait_for(lambda: writer.ask("KV.AT", "all", "SET", "warm", 1), "all replicas")
+        earlier = self.copy_data() if loses_power else {}
         audit = Audit(self, self.cluster, *ALL_KEYS, "--json")
         for key in range(50):
             writer.ask("KV.AT", "w=2", "SET", f"order:{key}", "paid")
@@ -84,6 +98,9 @@ class LostWrites(Case):
             self.cluster.signal(node, signal.SIGSTOP)
         for node in NODES:
             self.cluster.kill(node)
+        for directory, copy in earlier.items():
+            shutil.rmtree(directory)
+            shutil.move(copy, directory)
         for node in NODES:
             self.cluster.restart(node)
         audit.await_log("node 1 is being recorded")
@@ -94,16 +111,13 @@ class LostWrites(Case):
         return missing, audit.finish(0)
 
     def test_a_permitted_loss_is_reported_and_is_no_violation(self):
-        for attempt in range(5):  # a node may store its writes before the interval has passed
-            missing, report = self.crash_after_writes("interval:10s", f"lww{attempt}")
-            if missing:
-                break
+        missing, report = self.crash_after_writes("interval:10s", loses_power=True)
         self.assertGreater(missing, 0)
         self.assertEqual(report["lost_writes"]["permitted"], missing, report)
         self.assertIn(f"{missing} lost write", report["detail"])
 
-    def test_synced_writes_are_not_lost(self):
-        missing, report = self.crash_after_writes("fsync")
+    def test_killed_processes_lose_no_write(self):
+        missing, report = self.crash_after_writes("interval:10s")
         self.assertEqual((missing, sum(report["lost_writes"].values())), (0, 0))
 
 

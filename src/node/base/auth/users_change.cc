@@ -18,17 +18,6 @@ bool is_users_change(Handler handler, Args args) {
          (same_word(args[1], "SETUSER") || same_word(args[1], "DELUSER"));
 }
 
-void wake_users_changes(const Sessions& sessions, Runtime& runtime) {
-  const auto waits = [](const Session& session) {
-    const auto* change =
-        session.queue.empty() ? nullptr : session.queue.front().as<MetadataChange>();
-    return change != nullptr && change->key() == kUsersRowKey;
-  };
-  for (const auto* session : sessions.select(waits)) {
-    runtime.wake(session->id);
-  }
-}
-
 Result<void> UsersChange::start(Session& session, const Command&) {
   const auto users = next_users();
   if (!users) {

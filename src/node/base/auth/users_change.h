@@ -40,7 +40,4 @@ class UsersChange final : public MetadataChange {
 };
 
 bool is_users_change(Handler handler, Args args);
-// Wakes the sessions whose first request is a UsersChange.
-void wake_users_changes(const Sessions& sessions, Runtime& runtime);
-
 }  // namespace kvorum::node

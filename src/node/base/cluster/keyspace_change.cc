@@ -2,7 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/check.h"
+#include "base/mutant.h"
+#include "model/keyspaces/partitions.h"
 #include "model/levels/level.h"
 
 namespace kvorum::node {
@@ -22,6 +26,14 @@ Result<void> KeyspaceChange::start(Session& session, const Command&) {
   if (!table) {
     return tl::unexpected(table.error());
   }
+  replicas_ = flushed_replicas(*table);
+  for (const auto node : replicas_) {
+    if (node != deps_.runtime.self() && !deps_.membership.is_up(node)) {
+      return fail(ErrorCode::kNoQuorum,
+                  "a flush needs every replica, and node {} is unreachable; nothing was done",
+                  node.value());
+    }
+  }
   // Refused, if the row is no longer what this node knows.
   const auto old = encode(deps_.metadata.keyspaces());
   const auto next = encode(*table);
@@ -32,12 +44,58 @@ Result<void> KeyspaceChange::start(Session& session, const Command&) {
   return {};
 }
 
+std::vector<NodeId> KeyspaceChange::flushed_replicas(const KeyspaceTable& next) const {
+  std::vector<NodeId> holders;
+  for (const auto& keyspace : next.keyspaces) {
+    const auto* before = deps_.metadata.keyspaces().find(keyspace.id);
+    if (before == nullptr || before->generation == keyspace.generation ||
+        KVORUM_MUTANT(kFlushWithoutReplica)) {
+      continue;
+    }
+    auto sets = keyspace.placement.others;
+    for (const auto id : partitions_of(keyspace)) {
+      sets.push_back(keyspace.replicas(id, deps_.membership.founders()));
+    }
+    for (const auto& set : sets) {
+      holders.insert(holders.end(), set.begin(), set.end());
+    }
+  }
+  auto nodes = deps_.membership.nodes();
+  std::erase_if(nodes, [&](NodeId node) {
+    const auto row = deps_.metadata.replicas().find(node);
+    return !has_node(holders, node) ||
+           (row != deps_.metadata.replicas().end() && row->second.fenced);
+  });
+  return nodes;
+}
+
+bool KeyspaceChange::waits_for_disk() const {
+  return has_node(replicas_, deps_.runtime.self()) && !deps_.metadata.has_stored_flushes();
+}
+
+bool KeyspaceChange::ready(Session& session) {
+  return MetadataChange::ready(session) && (is_late_ || !waits_for_disk());
+}
+
+std::optional<Error> KeyspaceChange::cancel(Session& session) {
+  is_late_ = true;
+  return MetadataChange::cancel(session);
+}
+
 void KeyspaceChange::reply(Session& session) {
   NodeId silent;
+  auto unconfirmed = replicas_;
+  if (!waits_for_disk()) {
+    std::erase(unconfirmed, deps_.runtime.self());
+  }
   for (const auto& asked : deps_.queries.take(session.id)) {
     CHECK(asked.answer.has_value(), "the change is confirmed before all nodes have answered");
     silent = asked.answer->refused == ErrorCode::kTimeout ? asked.query.to : silent;
+    if (!asked.answer->refused) {
+      std::erase(unconfirmed, asked.query.to);
+    }
   }
+  silent = unconfirmed.empty() ? silent : unconfirmed.front();
   auto& receipt = session.receipt;
   receipt = Receipt{};
   receipt.path = Path::kLog;

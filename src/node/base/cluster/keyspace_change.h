@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
@@ -23,14 +25,22 @@ class KeyspaceChange final : public MetadataChange {
         keyspace_(std::move(keyspace)) {}
 
   Result<void> start(Session& session, const Command&) override;
+  bool ready(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
   void reply(Session& session) override;
 
  private:
   Result<KeyspaceTable> next_table() const;
   Result<void> assign_nodes(Keyspace& keyspace, const MemberList& list) const;
+  // The nodes that must apply the flushes in `next`: each would otherwise accept later writes, and
+  // then delete them. A fenced one accepts none.
+  std::vector<NodeId> flushed_replicas(const KeyspaceTable& next) const;
+  bool waits_for_disk() const;
 
   Action action_;
   Keyspace keyspace_;
+  std::vector<NodeId> replicas_;  // flushed_replicas() of the proposed table
+  bool is_late_ = false;
 };
 
 // Whether FLUSHALL in `chosen` empties `other`.

@@ -49,6 +49,9 @@ class Metadata {
 
   const KeyspaceTable& keyspaces() const { return keyspaces_; }
   bool is_formed() const { return keyspaces_.version != 0; }
+  // Whether the flushes of leaderless keyspaces in that table are on this node's disk.
+  bool has_stored_flushes() const { return has_stored_flushes_; }
+  void set_stored_flushes(bool are_stored) { has_stored_flushes_ = are_stored; }
   // Partition numbers are never used again, so one that the table has given away and that no
   // keyspace has is gone for good.
   bool is_dropped(PartitionId id) const;
@@ -85,6 +88,7 @@ class Metadata {
 
   Index seen_;
   bool invalid_ = false;
+  bool has_stored_flushes_ = true;
   KeyspaceTable keyspaces_;
   std::vector<NodeId> voters_;
   std::map<NodeId, Incarnation> registered_;

@@ -6,6 +6,17 @@
 
 namespace kvorum::node {
 
+void wake_metadata_changes(const Sessions& sessions, Runtime& runtime, ByteView key) {
+  const auto waits = [key](const Session& session) {
+    const auto* change =
+        session.queue.empty() ? nullptr : session.queue.front().as<MetadataChange>();
+    return change != nullptr && change->key() == key;
+  };
+  for (const auto* session : sessions.select(waits)) {
+    runtime.wake(session->id);
+  }
+}
+
 std::optional<Error> MetadataChange::cancel(Session& session) {
   if (applied_) {
     deps_.queries.give_up(session.id);

@@ -94,4 +94,7 @@ class MetadataChange : public DataRequest {
   CasResult result_;
 };
 
+// Wakes the changes of that key, which may be waiting for this node's disk.
+void wake_metadata_changes(const Sessions& sessions, Runtime& runtime, ByteView key);
+
 }  // namespace kvorum::node

@@ -55,7 +55,7 @@ void RollbackGuard::fence(NodeId witness) {
                       "directory: its leaderless data is dropped, and copied from other replicas");
     leaderless.start_over(leaderless.replica(), deps_.cluster.clock.now());
   }
-  leaderless.stop();
+  leaderless.stop_at_once();
 }
 
 std::string RollbackGuard::objection() const {

@@ -1,6 +1,6 @@
 // Moves leaderless requests between the sessions and the core.
 //
-// A GET, a SET or a mergeable write mostly needs only memory. It is held until a batch is full,
+// A GET, a SET or a mergeable write mostly starts at once. It is held until a batch is full,
 // another kind of request arrives or the iteration ends, so that the keys of a batch are prefetched
 // together.
 #pragma once

@@ -36,6 +36,8 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
   request.value = value;
   request.tag = command.op == Op::kSet ? tag_of(command) : 0;
   request.deleted = command.op == Op::kDel;
+  request.r = 0;
+  request.pipeline = 0;
   set_counts(counts, request);
   request.ttl_ms.reset();
   request.deadline.reset();
@@ -59,27 +61,16 @@ void set_merge_request(const Command& command, ByteView key, ByteView value, con
                        dynamo::WriteRequest& request) {
   request.key = key;
   encode_for_key(command, key, value, request.value);
+  request.tag = 0;
+  request.deleted = false;
+  request.ttl_ms.reset();
+  request.deadline.reset();
   set_counts(counts, request);
   request.r =
       KVORUM_MUTANT(kAddWithoutRead) && command.op == Op::kIncrBy ? 0 : counts.read_before_write();
 }
 
 }  // namespace
-
-const dynamo::Result* CoreRequests::write_here(PartitionId partition, const Command& command,
-                                               const Counts& counts,
-                                               const std::optional<dynamo::Context>& seen,
-                                               Now now) {
-  const bool sets = command.op == Op::kSet;
-  if (stopping_ || (!sets && (command.op != Op::kDel || command.args.size() != 1))) {
-    return nullptr;
-  }
-  set_request(command, command.args[0], sets ? command.args[1] : ByteView(), counts, clock_offset_,
-              here_);
-  here_.partition = partition;
-  here_.seen = seen;
-  return core_->write_here(here_, now);
-}
 
 const dynamo::Result* CoreRequests::query_here(PartitionId partition, const Command& command,
                                                const Counts& counts, Now now) {
@@ -92,16 +83,6 @@ const dynamo::Result* CoreRequests::query_here(PartitionId partition, const Comm
   read_.ticket = 0;
   read_.partition = partition;
   return core_->query_here(read_, now);
-}
-
-const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Command& command,
-                                               const Counts& counts, Now now) {
-  if (stopping_ || command.op == Op::kMSet || (command.op == Op::kDel && command.args.size() > 1)) {
-    return nullptr;
-  }
-  merge_.partition = partition;
-  set_merge_request(command, key_of(command), {}, counts, merge_);
-  return core_->write_here(merge_, now);
 }
 
 void CoreRequests::set_read(ByteView key, const Counts& counts) {
@@ -139,11 +120,16 @@ void CoreRequests::start_merge_write(Progress& request, dynamo::WriteRequest&& w
 }
 
 void CoreRequests::start_write(dynamo::WriteRequest&& request, Now now) {
-  if (!stopping_) {
-    return core_->write(std::move(request), now);
-  }
+  stopping_ ? refuse(request.ticket) : core_->write(std::move(request), now);
+}
+
+void CoreRequests::start_read(Now now) {
+  stopped_ ? refuse(read_.ticket) : core_->read(read_, now);
+}
+
+void CoreRequests::refuse(std::uint64_t ticket) {
   auto& refused = refused_.emplace_back();
-  refused.ticket = request.ticket;
+  refused.ticket = ticket;
   refused.ended = dynamo::Ended::kRefused;
   refused.code = ErrorCode::kNoQuorum;
   refused.why = "this node is shutting down; nothing was done";
@@ -184,22 +170,21 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
       }
       read_.ticket = ticket;
       read_.partition = partition;
-      core_->read(read_, now);
+      start_read(now);
       continue;
     }
     const auto value = command.op == Op::kSet ? command.args[1]
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();
-    dynamo::WriteRequest one;
-    one.ticket = ticket;
-    one.partition = partition;
-    one.seen = seen;
+    write_.ticket = ticket;
+    write_.partition = partition;
+    write_.seen = seen;
     if (merges) {
-      set_merge_request(command, key, value, own, one);
-      start_merge_write(request, std::move(one), now);
+      set_merge_request(command, key, value, own, write_);
+      start_merge_write(request, std::move(write_), now);
     } else {
-      set_request(command, key, value, own, clock_offset_, one);
-      start_write(std::move(one), now);
+      set_request(command, key, value, own, clock_offset_, write_);
+      start_write(std::move(write_), now);
     }
   }
   return id;
@@ -224,7 +209,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace,
       read_.command = std::move(command);
       read_.ticket = ticket;
       read_.partition = partition;
-      core_->read(read_, now);
+      start_read(now);
       continue;
     }
     dynamo::WriteRequest one;
@@ -287,7 +272,7 @@ void CoreRequests::take_result(dynamo::Result&& result,
 }
 
 // Nobody is left to end them: a write may have been done.
-void CoreRequests::fail_all() {
+void CoreRequests::fail_all(ByteView why) {
   refused_.clear();  // their tickets are still open, and must not get two results
   std::map<std::uint64_t, std::vector<std::uint64_t>> tickets;  // by request; sorted below
   for (const auto& [ticket, part] : parts_) {                   // tidy: allow pure
@@ -307,7 +292,7 @@ void CoreRequests::fail_all() {
       const bool write = requests_.at(id).write;
       ended.ended = write ? dynamo::Ended::kUnknown : dynamo::Ended::kTimeout;
       ended.code = write ? ErrorCode::kUnknown : ErrorCode::kTimeout;
-      ended.why = "this replica was fenced and is being rebuilt";
+      ended.why = why;
       refused_.push_back(std::move(ended));
     }
   }
@@ -315,8 +300,7 @@ void CoreRequests::fail_all() {
 
 void CoreRequests::collect(std::vector<dynamo::Result>& results,
                            std::vector<std::pair<ConnId, std::uint64_t>>& done) {
-  for (Bytes* scratch :
-       {&here_.key, &here_.value, &merge_.key, &merge_.value, &read_.key, &read_.command}) {
+  for (Bytes* scratch : {&write_.key, &write_.value, &read_.key, &read_.command}) {
     if (scratch->capacity() > kScratchBytes) {
       Bytes().swap(*scratch);
     }

@@ -25,6 +25,9 @@
 
 namespace kvorum::node {
 
+// Of the error for a request that an orderly stop could not finish.
+inline constexpr ByteView kStoppedText = "the node shut down before enough replicas had answered";
+
 // How many replicas a request waits for.
 struct Counts {
   std::uint8_t w = 1;
@@ -74,20 +77,15 @@ class CoreRequests {
   // The core is replaced when the replica starts over.
   explicit CoreRequests(const std::unique_ptr<dynamo::Core>& core) : core_(core) {}
 
-  // A read or write of one key that needs neither another node nor the disk. Null: use begin().
+  // A read of one key that needs neither another node nor the disk. Null: use begin().
   // The result is valid until the next call. Without `values` the key may be cold.
   const dynamo::Row* read_here(PartitionId partition, ByteView key, const Counts& counts,
                                bool values) {
     return core_->read_here(partition, key, values,
                             counts.since != nullptr ? &counts.since->seen : nullptr);
   }
-  const dynamo::Result* write_here(PartitionId partition, const Command& command,
-                                   const Counts& counts, const std::optional<dynamo::Context>& seen,
-                                   Now now);
   // The same with conflict=merge.
   const dynamo::Result* query_here(PartitionId partition, const Command& command,
-                                   const Counts& counts, Now now);
-  const dynamo::Result* merge_here(PartitionId partition, const Command& command,
                                    const Counts& counts, Now now);
 
   // Returns the request's id, which is valid until forget(). If there is a `counts_of`, it takes
@@ -108,9 +106,10 @@ class CoreRequests {
   // Takes the core's results, and appends the requests that they complete to `done`.
   void collect(std::vector<dynamo::Result>& results,
                std::vector<std::pair<ConnId, std::uint64_t>>& done);
-  // Before the core is replaced.
-  void fail_all();
+  // Ends the open requests. The core must report no more of them.
+  void fail_all(ByteView why);
   void refuse_writes() { stopping_ = true; }
+  void refuse_reads() { stopped_ = true; }
   void set_clock_offset(ClockOffset offset) { clock_offset_ = offset; }
 
  private:
@@ -120,6 +119,8 @@ class CoreRequests {
   std::uint64_t add_ticket(std::uint64_t id, std::size_t position, PartitionId partition);
   void start_merge_write(Progress& request, dynamo::WriteRequest&& write, Now now);
   void start_write(dynamo::WriteRequest&& request, Now now);
+  void start_read(Now now);  // that of `read_`
+  void refuse(std::uint64_t ticket);
   void take_result(dynamo::Result&& result, std::vector<std::pair<ConnId, std::uint64_t>>& done);
 
   const std::unique_ptr<dynamo::Core>& core_;
@@ -134,11 +135,11 @@ class CoreRequests {
   std::uint64_t next_part_ = kPart;
   boost::unordered_flat_map<std::uint64_t, Part> parts_;  // by ticket
 
-  dynamo::WriteRequest here_;            // scratch: what write_here() asks for
-  dynamo::WriteRequest merge_;           // ... and merge_here()
-  dynamo::ReadRequest read_;             // scratch: what begin() asks for
+  dynamo::WriteRequest write_;           // scratch: what begin() asks for
+  dynamo::ReadRequest read_;             // the same
   std::vector<dynamo::Result> refused_;  // not by the core
   bool stopping_ = false;
+  bool stopped_ = false;
 };
 
 }  // namespace kvorum::node

@@ -40,7 +40,7 @@ class StoppingCoreRequests : public testing::Test {
     return codes;
   }
 
-  void fail_all() { requests_.fail_all(); }
+  void fail_all() { requests_.fail_all("fenced"); }
 
  private:
   std::unique_ptr<dynamo::Core> core_ =

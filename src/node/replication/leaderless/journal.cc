@@ -19,6 +19,9 @@ constexpr std::size_t kRewriteRatio = 8;  // of bytes rewritten early to bytes l
 // A checkpoint step may write this much, however little the clients wrote.
 constexpr std::size_t kJournalStepBytes = std::size_t{16} << 10;
 
+// What the store writes with each entry, mostly the cut and the frontier. It dominates small ones.
+constexpr std::size_t kEntryOverheadBytes = 256;
+
 // False: malformed.
 bool read_entry(const Entry& entry, dynamo::RowList& rows) {
   return entry.type == EntryType::kRows && rows.read(*entry.payload);
@@ -166,7 +169,7 @@ void Journal::withdraw_digest(PartitionId partition, store::Batch& batch) {
 }
 
 void Journal::note(Log& log, const dynamo::RowList& rows) {
-  log.bytes += rows.bytes().size();
+  log.bytes += kEntryOverheadBytes + rows.bytes().size();
   for (const auto& [key, row] : rows) {
     if (!row.empty()) {
       break;  // the core tells of what is gone first

@@ -17,6 +17,9 @@
 namespace kvorum::node {
 namespace {
 
+// Half of the time that the server allows for a shutdown. The rest is for the last sync.
+constexpr Duration kStopTimeout = 1s;
+
 dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life) {
   dynamo::Options options;
   options.self = self;
@@ -183,6 +186,9 @@ void Leaderless::configure(const KeyspaceTable& table, Now now) {
     if (keyspace.placement.number != (before == nullptr ? 0 : before->placement.number)) {
       placed_in_ = table_.version;
     }
+    if (keyspace.generation != (before == nullptr ? Generation(1) : before->generation)) {
+      flushed_in_ = table_.version;
+    }
   }
 }
 
@@ -202,12 +208,37 @@ void Leaderless::step(dynamo::Message message, Now now) {
   deliver(std::move(message), now);
 }
 
-// What arrives after the last write to disk must not be acknowledged any more.
+// What arrives after the last write to disk must not be acknowledged any more. The core refuses
+// forwarded writes by then, so that their senders need not wait for a timeout.
 void Leaderless::deliver(dynamo::Message message, Now now) {
   const ReplicaId sender{message.from, message.incarnation};
-  if (!stopping_ && !paused_ &&
+  if ((now.mono < serves_until_ || message.type == dynamo::MessageType::kWrite) && !paused_ &&
       std::find(fenced_.begin(), fenced_.end(), sender) == fenced_.end()) {
     core_->step(std::move(message), now);
+  }
+}
+
+// While stopping, the last results may start further requests of their connections. So the flush
+// waits for the next call.
+void Leaderless::drain_core(std::vector<std::pair<ConnId, std::uint64_t>>& done, Now now) {
+  const bool flushes =
+      stopping_ && !flushed_ &&
+      (!core_->has_requests() || now.mono >= serves_until_ || KVORUM_MUTANT(kStopAtOnce));
+  if (flushes) {
+    stop_at_once();
+  }
+  core_->drain(turn_, now);
+  if (flushed_) {
+    turn_.results.clear();  // their requests have failed already
+  }
+  requests_.collect(turn_.results, done);
+  if (flushes) {
+    flushed_ = true;
+    turn_.results.clear();
+    requests_.fail_all(kStoppedText);
+    requests_.collect(turn_.results, done);
+  } else if (stopping_ && !flushed_) {
+    turn_.wake_at = std::min(turn_.wake_at, core_->has_requests() ? serves_until_ : now.mono);
   }
 }
 
@@ -220,8 +251,7 @@ void Leaderless::drain(Output& out, store::Batch& batch,
   }
   turn_.clear();
   prepare_hurry();
-  core_->drain(turn_, now);
-  requests_.collect(turn_.results, done);
+  drain_core(done, now);
   for (auto& line : turn_.log) {
     out.log.push_back({LogLevel::kWarn, std::move(line)});
   }
@@ -241,7 +271,8 @@ void Leaderless::drain(Output& out, store::Batch& batch,
 
 void Leaderless::write(store::Batch& batch) {
   auto& operations = batch.operations;
-  const bool syncs_table = table_dirty_ && (!has_stored_placements() || has_transition(table_));
+  const bool syncs_table =
+      table_dirty_ && (!has_stored_placements() || !has_stored_flushes() || has_transition(table_));
   if (std::exchange(table_dirty_, false)) {
     operations.push_back(put_keyspaces(table_));
   }
@@ -256,7 +287,7 @@ void Leaderless::write(store::Batch& batch) {
     }
   }
   const bool fresh = write_start(batch);
-  const bool last = stopping_ && !stopped_ && turn_.must_sync;
+  const bool last = flushed_ && !stopped_ && turn_.must_sync;
   if (turn_.bounds || last || std::exchange(record_due_, false)) {
     record_.bounds = turn_.bounds.value_or(record_.bounds);
     put_record(batch);
@@ -362,7 +393,7 @@ void Leaderless::fence(std::vector<ReplicaId> fenced, Now now) {
 
 void Leaderless::start_over(Incarnation fenced, Now now) {
   record_.started_over_from = fenced;
-  requests_.fail_all();
+  requests_.fail_all("this replica was fenced and is being rebuilt");
   ++handshakes_;  // the new core knows no peer
   record_.self.incarnation = Incarnation(Prng(record_.self.incarnation.value()).next() | 1);
   auto old = std::move(core_);
@@ -400,10 +431,21 @@ bool Leaderless::write_start(store::Batch& batch) {
   return true;
 }
 
-void Leaderless::stop() {
+void Leaderless::stop(Now now) {
   if (!stopping_) {
     stopping_ = true;
+    serves_until_ = now.mono + kStopTimeout;
     requests_.refuse_writes();
+    core_->begin_stop();
+  }
+}
+
+void Leaderless::stop_at_once() {
+  if (!flushed_) {
+    stopping_ = true;
+    serves_until_ = Instant::min();
+    requests_.refuse_writes();
+    requests_.refuse_reads();
     core_->flush();
   }
 }

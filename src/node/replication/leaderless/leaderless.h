@@ -67,6 +67,8 @@ class Leaderless final : public MemoryUser {
   void configure(const KeyspaceTable& table, Now now);
   // Whether a crash cannot bring back an older placement than that table's.
   bool has_stored_placements() const { return synced_table_ >= placed_in_; }
+  // The same for the generation of a flushed keyspace.
+  bool has_stored_flushes() const { return synced_table_ >= flushed_in_; }
   // A crash cannot bring back an older table than this version. Every table with a transition is
   // synced, whatever the type of its keyspace.
   std::uint64_t synced_table() const { return synced_table_; }
@@ -155,14 +157,18 @@ class Leaderless final : public MemoryUser {
   }
   std::size_t partitions() const override { return core_->partitions(); }
 
-  // For an orderly stop: everything to disk. Nothing is served afterwards.
-  void stop();
+  // An orderly stop: it refuses new writes, finishes its requests, and then syncs everything.
+  // Nothing is served afterwards.
+  void stop(Now now);
+  // The same, but open requests fail.
+  void stop_at_once();
   bool stopped() const { return !stopping_ || stopped_; }
 
  private:
   void create_core(ClientId life, bool is_new_incarnation, Now now);
   Result<void> load_rows(const store::Store& store, const Keyspace& keyspace);
   void configure(const Keyspace& keyspace, Now now);
+  void drain_core(std::vector<std::pair<ConnId, std::uint64_t>>& done, Now now);
   void write(store::Batch& batch);
   void prepare_hurry();
   void hurry(store::Batch& batch);
@@ -171,9 +177,7 @@ class Leaderless final : public MemoryUser {
   bool is_overrun() const;
   void deliver(dynamo::Message message, Now now);
   void each_partition(const std::function<void(PartitionId partition)>& visit) const;
-  void put_record(store::Batch& batch) const {
-    record_.write(stopping_ ? options_.boot : 0, batch);
-  }
+  void put_record(store::Batch& batch) const { record_.write(flushed_ ? options_.boot : 0, batch); }
   bool write_start(store::Batch& batch);
 
   const Options& options_;
@@ -185,7 +189,8 @@ class Leaderless final : public MemoryUser {
   KeyspaceTable table_;
   bool table_dirty_ = false;
   std::uint32_t handshakes_ = 0;
-  std::uint64_t placed_in_ = 0;  // the version that last changed a placement
+  std::uint64_t placed_in_ = 0;   // the version that last changed a placement
+  std::uint64_t flushed_in_ = 0;  // ... and a generation
   std::uint64_t synced_table_ = 0;
   // By the keyspace's first partition.
   std::map<PartitionId, dynamo::Reconciliation> reconciliations_;
@@ -219,6 +224,8 @@ class Leaderless final : public MemoryUser {
   std::deque<LeaderlessFlight> flights_;
   std::vector<dynamo::Message> persisted_sends_;
   bool stopping_ = false;
+  Instant serves_until_ = Instant::max();  // requests that are still open fail then
+  bool flushed_ = false;                   // the last batch is made
   bool stopped_ = false;
 };
 

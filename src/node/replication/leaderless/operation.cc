@@ -69,8 +69,7 @@ Share share_in(const Terms& terms) {
 }
 
 bool LeaderlessOperation::reply_at_once(Session& session, const Command& command) {
-  return session.queue.empty() && !terms_.has_blocks &&
-         (writes() ? write_at_once(session, command) : read_at_once(session, command));
+  return session.queue.empty() && !terms_.has_blocks && !writes() && read_at_once(session, command);
 }
 
 bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
@@ -405,33 +404,6 @@ bool LeaderlessOperation::query_at_once(Session& session, const Command& command
   session.receipt.coordinator = deps_.runtime.self();
   hit = result->existed;
   reply_merged(command, *result, reply);
-  if (terms_.with_receipt) {
-    deps_.tokens.reply_receipt(session, reply);
-  }
-  return true;
-}
-
-bool LeaderlessOperation::write_at_once(Session& session, const Command& command) {
-  const auto wanted = counts(session);
-  if (wanted.w != 1 || (wanted.also_reads && wanted.r > 1)) {
-    return false;
-  }
-  auto& requests = deps_.leaderless.requests();
-  const auto now = deps_.clock.now();
-  const auto* result = terms_.merges
-                           ? requests.merge_here(terms_.partition, command, wanted, now)
-                           : requests.write_here(terms_.partition, command, wanted, seen_, now);
-  if (result == nullptr) {
-    return false;
-  }
-  auto& reply = deps_.sessions.reply(session);
-  if (terms_.with_receipt) {
-    reply.array(2);
-  }
-  fill_receipt(session, {result, 1}, all_sync(*deps_.keyspaces.of(session)));
-  remember_write(session, terms_.partition, *result);
-  terms_.merges ? reply_merged(command, *result, reply)
-                : reply_written(command, {result, 1}, reply);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }

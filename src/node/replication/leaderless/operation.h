@@ -111,7 +111,6 @@ class LeaderlessOperation final : public DataRequest {
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
   bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
-  bool write_at_once(Session& session, const Command& command);
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
   // Without a stamp. Empty if the partition's epoch may have changed since the request arrived.
   LwwPosition position_in(const Session& session, PartitionId partition, const Terms& terms,

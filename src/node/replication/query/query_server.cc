@@ -106,7 +106,7 @@ bool QueryServer::has_metadata(const Query& query) {
                      : key == kSettingsRowKey ? Settings::version_in(deps_.partitions.machine())
                                               : deps_.metadata.keyspaces().version;
   if (request->version <= known) {
-    return true;
+    return key != kKeyspacesRowKey || deps_.metadata.has_stored_flushes();
   }
   deps_.partitions.group0().read_index().request(ConnId(), deps_.runtime.now().mono);
   return false;

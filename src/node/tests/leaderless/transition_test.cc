@@ -173,10 +173,13 @@ TEST_F(Transitions, SurviveFlushAndDrop) {
   ASSERT_EQ(cluster_.ask(leader_, "KV.KEYSPACE DROP fast"), "OK");
   ASSERT_EQ(cluster_.ask(leader_, "KV.KEYSPACE CREATE fast leaderless"), "OK");
   ASSERT_NO_FATAL_FAILURE(begin(leader_, "KV.KEYSPACE ALTER fast w=2"));
-  ASSERT_EQ(in_fast(leader_, "FLUSHDB"), "OK");
+  cluster_.start(other_);
+  cluster_.node(other_).disk_held = true;  // it is reachable, and keeps the transition open
+  cluster_.run_for(500ms);
+  ASSERT_TRUE(in_fast(leader_, "FLUSHDB").starts_with("-UNKNOWN the change is committed"));
   ASSERT_EQ(in_fast(leader_, "SET k v"), "OK");
   ASSERT_TRUE(is_open(leader_));
-  cluster_.start(other_);
+  cluster_.node(other_).disk_held = false;
   ASSERT_TRUE(ends(leader_));
   EXPECT_EQ(records(other_), 1u);
 }

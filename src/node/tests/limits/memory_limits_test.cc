@@ -10,9 +10,6 @@
 
 namespace kvorum::node::memory_limits_test {
 
-using testing::Not;
-using testing::StartsWith;
-
 std::uint64_t memory_field(TestCluster& cluster, const std::string& name) {
   const auto info = cluster.ask(1, "INFO memory");
   return std::stoull(info.substr(info.find(name + ':') + name.size() + 1));
@@ -31,9 +28,12 @@ TEST(LeaderlessWrites, WaitForASlowDiskInsteadOfFillingMemory) {
     writer.send(fmt::format("SET k{} {}", i, std::string(1 << 20, 'v')));
     cluster.run_for(5ms);
   }
-  EXPECT_LT(writer.count(), before + 12);
   EXPECT_EQ(other.ask("GET small"), "\"1\"");
-  EXPECT_THAT(other.ask("DEL small"), Not(StartsWith("-")));
+  EXPECT_EQ(other.ask("EXISTS k11"), "0");
+  TestClient deleter(cluster, 1);
+  deleter.send("DEL small");
+  cluster.run_for(5ms);
+  EXPECT_EQ(other.ask("GET small"), "nil");
   cluster.node(1).disk_held = false;
   EXPECT_TRUE(cluster.run_until([&] { return writer.count() == before + 12; }));
   EXPECT_EQ(writer.last(), "OK");

@@ -187,6 +187,10 @@ void FreeLoad::send(Client& client, std::vector<Request> requests) {
   for (auto& request : requests) {
     client.last_sent = std::max(events_.now(), client.last_sent + Duration(1));
     request.sent = client.last_sent;
+    request.node = client.node;
+    if (request.purpose == Purpose::kSweep) {
+      request.flushes = swept_generation(*cluster_.servers().at(client.node));
+    }
     args.assign(request.args.begin(), request.args.end());
     wire::append_request(args, bytes);
     ++requests_;
@@ -232,7 +236,11 @@ void FreeLoad::on_sent(std::uint64_t conn, ByteView bytes) {
         refused_({open->writes.empty() ? open->keyspace : open->writes.front().keyspace,
                   answer.reply.text, open->sent});
       }
+      check_stop(*open, answer.reply.text);
       continue;
+    }
+    if (open->purpose == Purpose::kSweep) {
+      check_flush(*open);
     }
     FreeAck ack;
     ack.sent = open->sent;

@@ -109,6 +109,8 @@ class FreeLoad : public Load {
     std::size_t r = 1;
     std::string level;
     Instant sent{};
+    NodeId node;
+    Generation flushes;  // kSweep: the one that its node had
   };
   using Open = std::shared_ptr<const Request>;
   struct Client;
@@ -132,6 +134,10 @@ class FreeLoad : public Load {
   void look(Client& client);
   void lost(Client& client);
   void leave(Client& client);
+  // free_checks.cc
+  Generation swept_generation(const Server& server) const;
+  void check_flush(const Request& request);
+  void check_stop(const Request& request, const std::string& error);
   // free_draw.cc
   static void see(const Client& client, Prng& prng, FreeWrite& write,
                   std::vector<std::string>& args);

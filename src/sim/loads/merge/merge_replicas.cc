@@ -102,6 +102,7 @@ void MergeReplicas::begin_process(const Server& server, bool same_disk) {
   const auto before = std::exchange(process.copies, {});
   process.disk = server.incarnation();
   process.replica = server.node().replica();
+  lost_power_ = lost_power_ || server.power_failures() > 0;
   process.deltas_held = 0;
   process.tables.clear();
   if (!same_disk) {
@@ -323,7 +324,7 @@ void MergeReplicas::note_loss(std::size_t key, std::size_t index) {
   }
   write.lost = true;
   ++counts_["merge writes lost"];
-  if (history.fsync && write.replicas > 0 && !lost_copy_) {
+  if ((history.fsync || !lost_power_) && write.replicas > 0 && !lost_copy_) {
     fail("durable acknowledgements", fmt::format("no disk is lost, but no replica has {} of {}",
                                                  write.command, history.title()));
   }

@@ -68,6 +68,7 @@ class MergeReplicas {
   std::deque<MergeHistory>& keys_;
   std::map<NodeId, Process> processes_;
   std::set<NodeId> given_up_;  // fenced, or skipped by a move
+  bool lost_power_ = false;    // on any node
   bool lost_copy_ = false;     // other than by a crash
   std::optional<Instant> last_skip_;
   std::size_t fewest_replicas_ = SIZE_MAX;

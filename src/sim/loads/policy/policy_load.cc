@@ -260,7 +260,7 @@ void PolicyLoad::check_found(const Client& client, const PolicyRequest& request,
                              const wire::Reply& receipt, bool is_found) {
   const auto& [write, is_synced, before] = written_.at(request.keys.front());
   const auto now = losses();
-  if (now.disks != before.disks || (!is_synced && now.processes != before.processes) ||
+  if (now.disks != before.disks || (!is_synced && now.power_failures != before.power_failures) ||
       options_.fence_ms < Options().fence_ms || field_of(receipt, "refilling").text == "yes") {
     return;
   }
@@ -287,7 +287,7 @@ PolicyLoad::Losses PolicyLoad::losses() const {
   Losses sums{.disks = cluster_.members().version};
   for (const auto& [id, server] : cluster_.servers()) {
     sums.disks += server->in_service() ? server->incarnation().value() : 0;
-    sums.processes += server->exits();
+    sums.power_failures += server->power_failures();
   }
   return sums;
 }

@@ -46,7 +46,7 @@ class PolicyLoad final : public Load {
   // Each part changes whenever a replica may lose writes in that way.
   struct Losses {
     std::uint64_t disks = 0;
-    std::uint64_t processes = 0;
+    std::uint64_t power_failures = 0;
   };
   struct Written {
     QuorumWrite write;
