@@ -407,11 +407,19 @@ inline constexpr Corner kCommonCorners[] = {
     {"merged-lifetimes",
      "operations=0 keys=1 merge_clients=4 merge_ttls=1 merge_operations=3000 merge_round_ms=200 "
      "request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 faults_end_ms=30000"},
+    {"merged-listings",
+     "operations=0 keys=1 merge_clients=4 merge_listings=1 merge_operations=3000 "
+     "merge_round_ms=200 request_timeout_ms=200 sync_ms=500 cut_ms=400 fault_for_ms=800 "
+     "faults_end_ms=30000"},
     // Slow links make TTL changes of a collection concurrent. There are no faults, because a write
     // with an unknown outcome exempts its key from the comparison of expiry times.
     {"concurrent-ttls",
      "operations=0 keys=1 merge_clients=10 merge_operations=4000 merge_round_ms=50 sync_ms=5000 "
      "delay_min_us=100000 election_ms=1000 heartbeat_ms=200 offset_ms=50 faults_end_ms=100000"},
+    {"merged-sets",
+     "operations=0 keys=1 merge_clients=10 merge_ttls=2 merge_operations=1500 merge_round_ms=50 "
+     "sync_ms=5000 delay_min_us=100000 election_ms=1000 heartbeat_ms=200 offset_ms=50 "
+     "faults_end_ms=100000"},
     // Bulk data crosses long links.
     {"distant-snapshot",
      "liveness=1 operations=0 faults_end_ms=0 nodes=4 distance_ms=200 "

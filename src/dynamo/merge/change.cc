@@ -70,11 +70,14 @@ void MergeRecord::Change::put(ByteView key, const Entries& before, Entry value) 
   value.dot = writer_.dot;
   value.stamp = writer_.stamp;
   Entries after = after_reset(before, writer_.dot, writer_.stamp);
-  after.push_back(value);
-  if (value.rule == Entry::Rule::kUnion) {  // it must not unite with deleted values
+  if (value.rule == Entry::Rule::kUnion) {  // it must not unite with deleted or overwritten values
     std::copy_if(before.begin(), before.end(), std::back_inserter(after),
                  [](const Entry& entry) { return entry.kind == Entry::Kind::kTombstone; });
+    if (const Entry* const set = winning_value(before); set != nullptr && set->rule != value.rule) {
+      add_tombstone(after, set->stamp, set->dot);
+    }
   }
+  after.push_back(value);
   sort_entries(after);
   replace(key, before, after);
 }
@@ -85,11 +88,12 @@ void MergeRecord::Change::put(ByteView key, const Entry& value) {
   put(key, before, value);
 }
 
-void MergeRecord::Change::add(ByteView key, const Amount& amount) {
+void MergeRecord::Change::add(ByteView key, const Amount& amount, const Lifetime& lifetime) {
   Entries before;
   record_.entries_of(key, before);
   Bytes total;
-  replace(key, before, after_increment(before, writer_.dot, writer_.stamp, {}, amount, total));
+  replace(key, before,
+          after_increment(before, writer_.dot, writer_.stamp, lifetime, amount, total));
 }
 
 void MergeRecord::Change::remove(ByteView key) {
@@ -166,6 +170,8 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   leftovers_ = 0;
   checksum_ = 0;
   strings_ = {};
+  element_lifetimes_.clear();
+  without_lifetime_ = {};
   expiry_.reset();
   survivors_ = {};
   view_.reset();
@@ -188,13 +194,14 @@ bool MergeRecord::is_unchanged_by(const Edit& edit, WallMs now) const {
          (!exists(now) || (edit.steps.empty() && edit.expiry == Edit::Expiry::kKeep));
 }
 
-void MergeRecord::Change::apply_steps(const Edit& edit) {
+void MergeRecord::Change::apply_steps(const Edit& edit, bool is_new, const KeyExpiry& key_expiry) {
+  const Lifetime lifetime = lifetime_of_elements(is_new, key_expiry);
   for (const Edit::Step& step : edit.steps) {
     const Bytes key = element_key(edit.type, step.name);
     if (step.action == Edit::Step::Action::kPut) {
-      put(key, {.rule = edit.rule, .tag = edit.tag, .value = step.value});
+      put(key, {.rule = edit.rule, .tag = edit.tag, .value = step.value, .lifetime = lifetime});
     } else if (step.action == Edit::Step::Action::kAdd) {
-      add(key, step.amount);
+      add(key, step.amount, lifetime);
     } else {
       remove(key);
     }
@@ -218,12 +225,15 @@ void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
     remove_hidden();
   }
   if (record_.has_expired_part(now) && !is_new) {
-    remove_ended(key_expiry, now);
+    is_collection(record_.type_) ? remove_ended_elements(key_expiry, now)
+                                 : remove_ended(key_expiry, now);
   }
+  retire_renewals();
   if (edit.clears && !writes_string) {
     delete_string();
   }
-  writes_string ? write_string(edit, is_new, key_expiry) : apply_steps(edit);
+  writes_string ? write_string(edit, is_new, key_expiry) : apply_steps(edit, is_new, key_expiry);
+  retire_renewals();
   if (!record_.expiry_ && edit.expiry == Edit::Expiry::kKeep) {
     return;
   }
@@ -231,6 +241,9 @@ void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
       edit.expiry == Edit::Expiry::kSet ? std::optional(edit.deadline) : std::nullopt;
   if (edit.expiry != Edit::Expiry::kKeep && record_.strings_.entries > 0) {
     renew(EndTime::at(asked), key_expiry, now);
+  }
+  if (edit.expiry != Edit::Expiry::kKeep) {
+    renew_elements(EndTime::at(asked));
   }
   const bool is_empty = !record_.uses_key_expiry();
   if (used_key_expiry || !is_empty) {

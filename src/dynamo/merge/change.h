@@ -19,21 +19,28 @@ class MergeRecord::Change {
 
   // The value gets the write's dot and timestamp.
   void put(ByteView key, const Entry& value);
-  void add(ByteView key, const Amount& amount);
+  void add(ByteView key, const Amount& amount, const Lifetime& lifetime);
   void remove(ByteView key);
   void replace(ByteView key, const Entries& before, const Entries& after);
   // Removes all elements, or all that lost a conflict of types. The write then has no delta.
   void remove_all(bool keeps_own_type);
   // Removes the entries that have expired in a key that exists. The write then has no delta.
   void remove_hidden();
+  // The same for fields and members that have ended. `key_expiry` is from before the write.
+  void remove_ended_elements(const KeyExpiry& key_expiry, WallMs now);
 
   // `retired` leave the context.
   void finish(const Context& retired = {});
 
  private:
   void put(ByteView key, const Entries& before, Entry value);
-  void apply_steps(const Edit& edit);
+  void apply_steps(const Edit& edit, bool is_new, const KeyExpiry& key_expiry);
   void update_expiry(const ExpiryChange& change);
+
+  // change_collection.cc
+  Lifetime lifetime_of_elements(bool is_new, const KeyExpiry& key_expiry);
+  void renew_elements(EndTime end);
+  void retire_renewals();  // if no field or member is left
 
   // change_string.cc. `key_expiry` is from before the edit.
   void write_string(const Edit& edit, bool is_new, const KeyExpiry& key_expiry);

@@ -18,6 +18,8 @@ void MergeRecord::copy_summary(const MergeRecord& from) {
   leftovers_ = from.leftovers_;
   checksum_ = from.checksum_;
   strings_ = from.strings_;
+  element_lifetimes_ = from.element_lifetimes_;
+  without_lifetime_ = from.without_lifetime_;
   type_ = from.type_;
   expiry_ = from.expiry_;
   survivors_ = from.survivors_;
@@ -45,6 +47,8 @@ MergeRecord::Draft::~Draft() {
     record_.store(key, entries);
   }
   record_.copy_summary(before_);
+  record_.show_ended();
+  record_.read_at(now_);
 }
 
 void MergeRecord::Draft::save(Bytes key) {
@@ -55,7 +59,8 @@ void MergeRecord::Draft::save(Bytes key) {
 void MergeRecord::Draft::apply(const Edit& edit) {
   const bool rewrites_all =
       record_.type_ != ValueType::kNone &&
-      (record_.starts_anew(edit, now_) || record_.has_mixed_types() || record_.hides_entries());
+      (record_.starts_anew(edit, now_) || record_.has_mixed_types() || record_.hides_entries() ||
+       (is_collection(record_.type_) && record_.has_expired_part(now_)));
   if (!has_elements_ && rewrites_all) {
     before_.elements_ = record_.elements_;
     has_elements_ = true;
@@ -63,6 +68,13 @@ void MergeRecord::Draft::apply(const Edit& edit) {
     save(Bytes(kExpiryKey));
     save(Bytes(kRenewalsKey));
     save(Bytes(kStringKey));
+    save(renewal_key(lifetime_id(writer_.dot)));
+    for (const auto& renewal : record_.element_lifetimes_.renewals()) {
+      save(renewal_key(renewal.lifetime));
+    }
+    for (const auto& group : record_.element_lifetimes_.groups()) {
+      save(renewal_key(group.lifetime));
+    }
     for (const Edit::Step& step : edit.steps) {
       save(element_key(edit.type, step.name));
     }
@@ -70,6 +82,7 @@ void MergeRecord::Draft::apply(const Edit& edit) {
   Change change(record_, writer_, nullptr);
   change.apply(edit, now_);
   change.settle();
+  record_.read_at(now_);
 }
 
 }  // namespace kvorum::dynamo

@@ -29,6 +29,7 @@ TEST(MergeDraft, ShowsWhatTheWriteWillShowAndLeavesNoTrace) {
       MergeRecord& record = records[at];
       const std::vector edits = {random_edit(prng), random_edit(prng), random_edit(prng)};
       const Bytes before = test::row_bytes(record);
+      record.read_at(now);
       const std::string shown_before = test::show(record);
       std::string drafted;
       {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/codec.h"
 #include "dynamo/merge/record.h"
 
 namespace kvorum::dynamo {
@@ -14,6 +15,8 @@ inline constexpr ByteView kRenewalsKey{"\0l", 2};
 // Each value is an encoded Context of retired replicas that have no entry any more. Removing the
 // value removes them from the record's context.
 inline constexpr ByteView kRetiredKey{"\0r", 2};
+// With a lifetime's id: each value is an encoded ElementRenewal.
+inline constexpr ByteView kRenewalPrefix{"\0t", 2};
 inline constexpr ByteView kStringKey{"\1", 1};
 
 inline ValueType type_in(ByteView key) { return static_cast<ValueType>(key.front()); }
@@ -22,6 +25,20 @@ inline Bytes element_key(ValueType type, ByteView name) {
   Bytes key(1, static_cast<char>(type));
   key.append(name);
   return key;
+}
+
+inline Bytes renewal_key(std::uint64_t lifetime) {
+  Bytes key(kRenewalPrefix);
+  put_fixed(key, lifetime);
+  return key;
+}
+
+// Zero unless the key is a renewal_key().
+inline std::uint64_t lifetime_in(ByteView key) {
+  return key.size() == kRenewalPrefix.size() + sizeof(std::uint64_t) &&
+                 key.starts_with(kRenewalPrefix)
+             ? Reader(key.substr(kRenewalPrefix.size())).fixed<std::uint64_t>()
+             : 0;
 }
 
 // Decodes an element that came from outside. False unless it is valid and `context` covers it.

@@ -19,7 +19,12 @@
 
 namespace kvorum::dynamo {
 
-// The lifetime that an entry of a string belongs to (lifetimes.h).
+// Stored: append new ones.
+enum class ValueType : std::uint8_t { kNone = 0, kString, kHash, kSet, kSortedSet };
+
+inline bool is_collection(ValueType type) { return type > ValueType::kString; }
+
+// The lifetime that a value or total belongs to (lifetimes.h, element_lifetimes.h).
 struct Lifetime {
   std::uint64_t id = 0;  // 0: none, so the entry expires with its key (expiry.h)
   EndTime end = {};      // as the entry's writer saw it

@@ -1,5 +1,5 @@
-// The expiry time of a mergeable collection (docs/internals/merging.md#expiry). Merging reads no
-// clock: expiry is a view over the timestamps of the entries and the winning expiry time.
+// The expiry time of the entries that have no lifetime (docs/internals/merging.md#older-keys). It
+// is a view over their timestamps and the winning expiry time.
 #pragma once
 
 #include <cstdint>

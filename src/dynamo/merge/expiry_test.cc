@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "dynamo/legacy/test_records.h"
+#include "dynamo/merge/draft.h"
 #include "dynamo/merge/record.h"
 #include "dynamo/merge/test_commands.h"
 
@@ -20,14 +21,17 @@ struct Site {
     ++last.counter;
     const HybridTime stamp =
         std::max(HybridTime::at(WallMs(now)), HybridTime{record.stamp().packed + 1});
-    record.write(test::parse_edit(command).value(), {last, stamp}, WallMs(now), nullptr);
+    record.write(test::parse_edit(command).value(), {last, stamp, nullptr, is_upgraded},
+                 WallMs(now), nullptr);
   }
   std::string at(std::int64_t now) const {
+    record.read_at(WallMs(now));
     return record.exists(WallMs(now)) ? test::show(record) : "-";
   }
 
   Dot last;
   MergeRecord record;
+  bool is_upgraded = true;
 };
 
 class MergeExpiry : public ::testing::Test {
@@ -54,7 +58,14 @@ class MergeExpiry : public ::testing::Test {
   Site b{2};
 };
 
-TEST_F(MergeExpiry, ALaterMemberSurvivesWithoutATtl) {
+// The rules that also hold for a collection from before cluster version 21.
+class MergeExpiryOfAnyAge : public MergeExpiry, public ::testing::WithParamInterface<bool> {
+ protected:
+  MergeExpiryOfAnyAge() { a.is_upgraded = b.is_upgraded = GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(Upgraded, MergeExpiryOfAnyAge, ::testing::Bool());
+
+TEST_P(MergeExpiryOfAnyAge, ALaterMemberSurvivesWithoutATtl) {
   share("sadd old");
   a.run(110, "expire 200");
   b.run(150, "sadd early");
@@ -67,7 +78,7 @@ TEST_F(MergeExpiry, ALaterMemberSurvivesWithoutATtl) {
   EXPECT_EQ(a.at(300), "{new}@900");
 }
 
-TEST_F(MergeExpiry, APersistThatArrivesLateWins) {
+TEST_P(MergeExpiryOfAnyAge, APersistThatArrivesLateWins) {
   share("sadd old expire 200");
   b.run(150, "persist");
   EXPECT_EQ(a.at(250), "-");
@@ -99,7 +110,7 @@ TEST_F(MergeExpiry, ARemovedStringDoesNotMakeACounterPersistent) {
   EXPECT_EQ(a.at(130), "2@200");
 }
 
-TEST_F(MergeExpiry, ANewKeyInheritsNoDeadline) {
+TEST_P(MergeExpiryOfAnyAge, ANewKeyInheritsNoDeadline) {
   share("sadd old expire 200");
   a.run(110, "del");
   b.run(120, "del");
@@ -109,7 +120,7 @@ TEST_F(MergeExpiry, ANewKeyInheritsNoDeadline) {
   EXPECT_EQ(a.at(250), "{new}");
 }
 
-TEST_F(MergeExpiry, AnExpiredKeyDoesNotReturnAfterWritesToIt) {
+TEST_P(MergeExpiryOfAnyAge, AnExpiredKeyDoesNotReturnAfterWritesToIt) {
   share("hset theme dark expire 200");
   b.run(150, "hset user ann");
   a.run(250, "hdel other");
@@ -118,12 +129,140 @@ TEST_F(MergeExpiry, AnExpiredKeyDoesNotReturnAfterWritesToIt) {
   EXPECT_EQ(b.at(270), "[cart=1]");
 }
 
-TEST_F(MergeExpiry, ATimestampAheadOfTheClockDoesNotOutliveAKnownDeadline) {
+TEST_P(MergeExpiryOfAnyAge, ATimestampAheadOfTheClockDoesNotOutliveAKnownDeadline) {
   b.run(500, "sadd ahead");
   exchange();
   a.run(100, "expire 200");
   a.run(110, "sadd next");
   EXPECT_EQ(a.at(120), "{ahead next}@200");
+}
+
+TEST_P(MergeExpiryOfAnyAge, AMemberWithoutATtlExpiresWithAConcurrentCreation) {
+  a.run(100, "sadd timed expire 200");
+  b.run(110, "sadd plain");
+  exchange();
+  EXPECT_EQ(a.at(150), "{plain timed}@200");
+  a.run(160, "srem timed");
+  EXPECT_EQ(a.at(170), "{plain}@200");
+}
+
+TEST_P(MergeExpiryOfAnyAge, AnExpiredFieldDoesNotJoinAKeyThatIsCreatedElsewhere) {
+  for (const std::int64_t created : {90, 150, 250}) {
+    a.record.clear();
+    b.record.clear();
+    b.is_upgraded = true;
+    a.run(100, "hset admin yes expire 200");
+    b.run(created, "hincr visits 1 expire 900");
+    exchange();
+    EXPECT_EQ(a.at(199), "[admin=yes visits=1]@900");
+    EXPECT_EQ(a.at(200), "[visits=1]@900");
+    EXPECT_EQ(a.record.size(), 1U);
+    EXPECT_FALSE(a.record.find("admin"));
+    b.run(300, "persist");
+    exchange();
+    EXPECT_EQ(a.at(100), "[visits=1]");
+  }
+}
+
+TEST_F(MergeExpiry, EachWindowOfAFieldEndsByItself) {
+  a.run(100, "hincr hits 5 expire 200");
+  b.run(110, "hincr hits 2 expire 900");
+  exchange();
+  a.run(120, "hincr hits 10");
+  EXPECT_EQ(a.at(150), "[hits=17]@900");
+  EXPECT_EQ(a.at(250), "[hits=12]@900");
+}
+
+TEST_F(MergeExpiry, ARenewalCoversAllLifetimesThatItFindsAlive) {
+  a.run(100, "sadd first expire 200");
+  b.run(110, "sadd second expire 300");
+  exchange();
+  a.run(150, "expire 900");
+  EXPECT_EQ(a.at(800), "{first second}@900");
+}
+
+TEST_F(MergeExpiry, ANewSetDoesNotGetTheTtlOfACollectionThatWasRemovedConcurrently) {
+  a.run(100, "hset f 1 expire 300");
+  a.run(110, "incr 1");
+  b.run(120, "sadd new");
+  exchange();
+  EXPECT_EQ(a.at(400), "{new}");
+}
+
+TEST_F(MergeExpiry, AMemberThatMissedTheTtlStaysExpiredThroughManyNewKeys) {
+  share("sadd old");
+  a.run(110, "expire 200");
+  b.run(120, "sadd unaware");
+  std::size_t bytes = 0;
+  for (std::size_t i = 0; i < 5 * MergeRecord::kMaxUnusedRenewals; ++i) {
+    const auto now = static_cast<std::int64_t>(1000 + 100 * i);
+    a.run(now, "sadd window expire " + std::to_string(now + 50));
+    bytes = i == 2 * MergeRecord::kMaxUnusedRenewals ? a.record.bytes() : bytes;
+  }
+  EXPECT_EQ(a.record.bytes(), bytes);
+  a.run(9000, "sadd last");
+  exchange();
+  EXPECT_EQ(b.at(9000), "{last}");
+}
+
+TEST_F(MergeExpiry, EndedMembersAreCollectedOnceTheirTimeHasPassedEverywhere) {
+  a.run(100, "sadd short expire 200");
+  b.run(110, "sadd long expire 900");
+  exchange();
+  const Context limit = a.record.context();
+  Stability stability{limit, [](const Context::Seen&) { return false; }, true, WallMs(199)};
+  EXPECT_EQ(a.record.find_garbage(stability), MergeRecord::Garbage::kLater);
+  stability.passed = WallMs(200);
+  ASSERT_EQ(a.record.find_garbage(stability), MergeRecord::Garbage::kNow);
+  ++a.last.counter;
+  a.record.collect(stability, {a.last, HybridTime::at(WallMs(300))}, nullptr);
+  EXPECT_EQ(a.at(100), "{long}@900");
+}
+
+TEST_F(MergeExpiry, ABackupKeepsTheDeadlineOfEachElement) {
+  a.run(100, "hset admin yes expire 200");
+  a.run(100, "hincr hits 5");
+  b.run(110, "hincr hits 2 expire 900");
+  exchange();
+  a.record.flatten({{NodeId(9), Incarnation(1)}, 7});
+  Row row;
+  a.record.to_row(row);
+  ASSERT_TRUE(b.record.load(row));
+  EXPECT_EQ(b.at(150), "[admin=yes hits=7]@900");
+  EXPECT_EQ(b.at(250), "[hits=2]@900");
+}
+
+TEST_F(MergeExpiry, ADraftSeesNoEndedMemberAndLeavesNoTrace) {
+  a.run(100, "sadd short expire 200");
+  b.run(110, "sadd long expire 900");
+  exchange();
+  const Bytes before = test::row_bytes(a.record);
+  for (const std::int64_t now : {150, 250}) {
+    {
+      MergeRecord::Draft draft(a.record, WallMs(now));
+      draft.apply(test::parse_edit("sadd new expire 500").value());
+      EXPECT_EQ(test::show(a.record), now < 200 ? "{long new short}@500" : "{long new}@500");
+    }
+    EXPECT_EQ(test::row_bytes(a.record), before);
+    EXPECT_EQ(test::show(a.record), now < 200 ? "{long short}@900" : "{long}@900");
+  }
+}
+
+TEST_F(MergeExpiry, ACollectionKeepsTheOldFormUntilItIsCreatedAgain) {
+  const auto has_lifetime = [this] {
+    bool found = false;
+    a.record.each_entries([&found](ValueType, ByteView, const Entries& entries) {
+      found = found || entries.front().lifetime.id != 0;
+    });
+    return found;
+  };
+  a.is_upgraded = false;
+  a.run(100, "sadd old expire 200");
+  a.is_upgraded = true;
+  a.run(110, "sadd next");
+  EXPECT_FALSE(has_lifetime());
+  a.run(250, "sadd new");
+  EXPECT_TRUE(has_lifetime());
 }
 
 TEST_F(MergeExpiry, ADeadlineOfVersion7HidesTheWholeKey) {

@@ -1,6 +1,9 @@
 // MergeRecord::flatten(), for restoring a backup.
+#include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
+#include <vector>
 
 #include "dynamo/merge/element_key.h"
 #include "dynamo/merge/record.h"
@@ -20,18 +23,16 @@ Entry flat_value(const ElementValue& value, const MergeRecord::Unite& unite, Byt
 }  // namespace
 
 // One lifetime without renewals, in which each entry has its own deadline.
-Bytes MergeRecord::flat_string(const Dot& dot, const Unite& unite) const {
-  Entries string;
-  entries_of(kStringKey, string);
-  const Lifetimes lifetimes = lifetimes_of(string, key_expiry());
+Bytes MergeRecord::flat_parts(const Entries& entries, std::span<const Lifetimes::Part> parts,
+                              const Dot& dot, const Unite& unite) const {
   Entries flat;
   Bytes united;
   std::map<EndTime, Amount> sums;
-  for (const Lifetimes::Part& part : lifetimes.parts()) {
+  for (const Lifetimes::Part& part : parts) {
     if (part.entry->kind == Entry::Kind::kTotal) {
-      sums[part.end] += net_amount(string, *part.entry);
+      sums[part.end] += net_amount(entries, *part.entry);
     } else if (flat.empty()) {
-      flat.push_back(flat_value(value_of(string).value_or(ElementValue()), unite, united));
+      flat.push_back(flat_value(value_of(entries).value_or(ElementValue()), unite, united));
       flat.back().lifetime.end = part.end;
     }
   }
@@ -55,7 +56,34 @@ Bytes MergeRecord::flat_string(const Dot& dot, const Unite& unite) const {
   return encoded(flat);
 }
 
-void MergeRecord::flatten(const Dot& dot, const Unite& unite) {
+Bytes MergeRecord::flat_string(const Dot& dot, const Unite& unite) const {
+  Entries string;
+  entries_of(kStringKey, string);
+  return flat_parts(string, lifetimes_of(string, key_expiry()).parts(), dot, unite);
+}
+
+// An element keeps one value, which ends with the last of its equals.
+void MergeRecord::flatten_parts(const Dot& dot) {
+  ElementMap flat;
+  each_entries([&](ValueType type, ByteView name, Entries entries) {
+    leave_visible(entries);
+    const Entry* const winner = winning_value(entries);
+    std::vector<Lifetimes::Part> parts;
+    for (const Entry& entry : entries) {
+      if (type == type_ && is_live(entries, entry) &&
+          (entry.kind == Entry::Kind::kTotal || entry.value == winner->value)) {
+        parts.push_back({&entry, end_of_element(entry, key_expiry())});
+      }
+    }
+    if (!parts.empty()) {
+      std::ranges::sort(parts, std::greater(), &Lifetimes::Part::end);
+      flat.append(element_key(type, name), flat_parts(entries, parts, dot, {}));
+    }
+  });
+  rewrite([&flat](ByteView key, Entries& entries) { decode(flat.find(key), entries); });
+}
+
+void MergeRecord::flatten_whole(const Dot& dot, const Unite& unite) {
   const Bytes string = shows_lifetimes() ? flat_string(dot, unite) : Bytes();
   Bytes storage;
   Bytes united;
@@ -86,6 +114,11 @@ void MergeRecord::flatten(const Dot& dot, const Unite& unite) {
       entry.stamp = stamp_;
     }
   });
+}
+
+void MergeRecord::flatten(const Dot& dot, const Unite& unite) {
+  const bool has_parts = is_collection(type_) && !element_lifetimes_.groups().empty();
+  has_parts ? flatten_parts(dot) : flatten_whole(dot, unite);
   context_.clear();
   context_.add(dot);
   summarize();

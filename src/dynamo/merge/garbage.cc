@@ -31,20 +31,28 @@ class MergeRecord::Collector {
     if (record.hides_entries()) {
       // Until the record is stable, a concurrent EXPIRE or PERSIST may reveal them again.
       removes_hidden_ = is_stable(stability.limit.covers(record.context_));
+    } else if (record.elements_end_in_parts() &&
+               is_stable(record.has_expired_part(stability.passed) &&
+                         stability.limit.covers(record.context_))) {
+      removes_ended_ = true;
     } else if (record.has_leftovers() || !retired_.empty() || record.type_ == ValueType::kNone) {
       record.elements_.each([this](ByteView key, ByteView bytes) { examine(key, bytes); });
     }
   }
 
   Garbage found() const {
-    return removes_hidden_ || !changes_.empty() || needs_marker() ? Garbage::kNow
-           : waits_                                               ? Garbage::kLater
-                                                                  : Garbage::kNone;
+    if (removes_hidden_ || removes_ended_ || !changes_.empty() || needs_marker()) {
+      return Garbage::kNow;
+    }
+    return waits_ ? Garbage::kLater : Garbage::kNone;
   }
 
   void apply(Change& change) const {
     if (removes_hidden_) {
       change.remove_hidden();
+    }
+    if (removes_ended_) {
+      change.remove_ended_elements(record_.key_expiry(), stability_.passed);
     }
     Entries before;
     Entries after;
@@ -82,10 +90,9 @@ class MergeRecord::Collector {
         add_retired(before, forgotten_);
         after.clear();
       }
-    } else if (key == kExpiryKey || key == kRenewalsKey) {
+    } else if (type_in(key) == ValueType::kNone) {
       // No write that could survive the removal of the key can arrive any more.
-      if ((key == kExpiryKey ? !record_.uses_key_expiry() : record_.has_unused_renewals()) &&
-          is_stable(stability_.limit.covers(record_.context_))) {
+      if (is_unused(key) && is_stable(stability_.limit.covers(record_.context_))) {
         after.clear();
       }
     } else {
@@ -102,6 +109,21 @@ class MergeRecord::Collector {
       unused_.leave_out(
           [&](const Context::Seen& seen) { return seen.replica == entry.dot.replica; });
     }
+  }
+
+  bool is_unused(ByteView expiry_key) const {
+    return expiry_key == kExpiryKey ? !record_.uses_key_expiry()
+           : expiry_key == kRenewalsKey
+               ? record_.has_unused_renewals()
+               : !record_.element_lifetimes_.is_used(lifetime_in(expiry_key));
+  }
+
+  bool are_element_renewals_covered() const {
+    Entries entries;
+    return std::ranges::all_of(record_.element_lifetimes_.renewals(), [&](const auto& renewal) {
+      record_.entries_of(renewal_key(renewal.lifetime), entries);
+      return is_covered(entries);
+    });
   }
 
   // Once an offset is stable, its total has either arrived or will never be continued.
@@ -156,6 +178,9 @@ class MergeRecord::Collector {
       record_.entries_of(kRenewalsKey, renewals);
     }
     const Lifetimes lifetimes(entries, renewals, {});
+    const auto end_of = [&](const Lifetimes::Part& part) {
+      return key == kStringKey ? part.end : record_.end_of_element(*part.entry, {});
+    };
     const auto is_foldable = [&](const Entry& one) {
       return one.kind == Entry::Kind::kTotal &&
              (is_due(one) || one.dot.replica != one.first.replica);
@@ -166,13 +191,13 @@ class MergeRecord::Collector {
       }
       Entries totals;
       for (const Lifetimes::Part& part : lifetimes.parts()) {
-        if (is_foldable(*part.entry) && part.end == anchor.end &&
+        if (is_foldable(*part.entry) && end_of(part) == end_of(anchor) &&
             part.entry->lifetime.id == anchor.entry->lifetime.id) {
           totals.push_back(*part.entry);
         }
       }
       if (std::any_of(totals.begin(), totals.end(), is_due) &&
-          is_stable(is_covered(totals) && is_covered(renewals))) {
+          is_stable(is_covered(totals) && is_covered(renewals) && are_element_renewals_covered())) {
         replace_totals(totals, *anchor.entry, entries);
         return true;
       }
@@ -212,6 +237,7 @@ class MergeRecord::Collector {
   Bytes amount_;
   bool waits_ = false;
   bool removes_hidden_ = false;
+  bool removes_ended_ = false;
   bool has_entries_ = false;
   bool has_marker_ = false;
 };

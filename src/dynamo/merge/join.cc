@@ -218,17 +218,26 @@ bool is_plain_successor(const Row& from, const Row& ours, const Context& stable)
   bool is_plain = true;
   HybridTime horizon;  // if a timestamp has reached it
   bool has_key_expiry = false;
+  std::uint64_t renewed = 0;  // the lifetime of all elements, so that they end together
   const auto examine = [&](ByteView key, ByteView bytes) {
+    const bool is_own_renewal =
+        type == ValueType::kString ? key == kRenewalsKey : lifetime_in(key) != 0 && renewed == 0;
     is_plain = is_plain && key > std::exchange(previous, key) && !bytes.empty() &&
-               (type_in(key) != ValueType::kNone
-                    ? type_in(key) == type
-                    : key == kExpiryKey || (key == kRenewalsKey && type == ValueType::kString)) &&
+               (type_in(key) != ValueType::kNone ? type_in(key) == type
+                                                 : key == kExpiryKey || is_own_renewal) &&
                decode_element(key, bytes, from.context, entries);
     std::size_t values = 0;
     for (const Entry& entry : entries) {
       values += entry.kind == Entry::Kind::kValue ? 1 : 0;
       is_plain = is_plain && values <= 1 && entry.kind <= Entry::Kind::kTotal &&
-                 (!has_key_expiry || (entry.stamp >= horizon && entry.lifetime.id == 0));
+                 (!has_key_expiry || (entry.stamp >= horizon && entry.lifetime.id == 0)) &&
+                 (!is_collection(type_in(key)) ||
+                  (renewed != 0 ? entry.lifetime.id == renewed : entry.lifetime.end.is_never()));
+    }
+    if (ElementRenewal renewal; is_plain && lifetime_in(key) != 0) {
+      renewed = lifetime_in(key);
+      is_plain = decode(entries.front().value, renewal) &&
+                 !renewal.end.has_passed(from.siblings.front().stamp.wall());
     }
     if (is_plain && key == kExpiryKey) {
       has_key_expiry = true;

@@ -144,6 +144,39 @@ TEST(MergeModel, TheDeadlineOfACollectionThatAStringReplacedHidesNoNewMember) {
           {{{"collect", "sadd b"}, {"at 250", "sadd c"}}});
 }
 
+// Replica 2 overwrites the tombstone of a DEL before the deleted sketch arrives.
+Model after_overwritten_tombstone(std::size_t adds_at) {
+  Model model;
+  model.write(0, "unite a");
+  model.write(1, "del");
+  model.merge(2, 1);
+  model.write(2, "set 1");
+  model.advance(adds_at, WallMs(150));
+  model.write(adds_at, "unite b");
+  model.deliver(0, 1, true);
+  return model;
+}
+
+TEST(MergeModel, ASketchOnTopOfASetUnitesWithNoOlderOne) {
+  Model model = after_overwritten_tombstone(2);
+  exchange_all(model);
+  EXPECT_EQ(model.failure(), "");
+  EXPECT_EQ(test::show(model.record(0)), "b");
+}
+
+TEST(MergeModel, ADeletedSketchThatWasRemovedStaysRemoved) {
+  for (const std::size_t adds_at : {1U, 2U}) {
+    for (const char* removal : {"collect", "sadd x; sadd y", "incr 1; sadd x"}) {
+      Model model = after_overwritten_tombstone(adds_at);
+      model.deliver(1, 0, true);
+      model.deliver(2, 0, true);
+      ASSERT_TRUE(run(model, 0, removal));
+      exchange_all(model);
+      EXPECT_EQ(model.failure(), "");
+    }
+  }
+}
+
 TEST(MergeModel, FoldingIsInvisible) {
   const Scripts setup = {{{}, {"incr 1", "crash", "incr 10", "crash"}}};
   explore(setup, {{{"collect", "collect"}, {"del"}, {"incr 100"}}});
@@ -183,10 +216,13 @@ void take_random_step(Model& model, Prng& prng, bool collects) {
 
 const std::uint64_t kSeeds = test_size(30, 300);
 
+// Half of the histories begin with collections that have no lifetime.
+std::size_t upgrade_of(std::uint64_t seed) { return seed % 2 == 0 ? 0 : seed % Model::kMaxWrites; }
+
 TEST(MergeModel, LongHistoriesLeaveNoGarbage) {
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
     Prng prng(seed);
-    Model model;
+    Model model(upgrade_of(seed));
     while (model.writes() < Model::kMaxWrites - 10) {
       take_random_step(model, prng, true);
     }
@@ -209,7 +245,7 @@ Row merged(Row into, const Row& from) {
 TEST(MergeModel, MergingIsCommutativeAssociativeAndIdempotent) {
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
     Prng prng(seed);
-    Model model;
+    Model model(upgrade_of(seed));
     std::vector<Row> rows(60);
     for (Row& row : rows) {
       take_random_step(model, prng, false);

@@ -10,13 +10,13 @@
 
 namespace kvorum::dynamo {
 
-// The parts of a string have their own deadlines, and its summary has only the last one.
+// The parts of a key have their own deadlines, and its summary has only the last one.
 void Partition::add_merged_deadlines(ByteView key, Deadlines& deadlines) const {
   const Row* summary = table.find(key);
   if (summary == nullptr || summary->siblings.empty()) {
     return;
   }
-  if (type_of(summary->siblings.front()) != ValueType::kString || table.is_cold(key)) {
+  if (table.is_cold(key)) {
     return deadlines.add(*summary);
   }
   MergeRecord scratch;

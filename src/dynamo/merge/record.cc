@@ -29,6 +29,10 @@ bool is_valid_value(ByteView key, const Entry& entry) {
     Renewals renewals;
     return decode(entry, renewals);
   }
+  if (lifetime_in(key) != 0) {
+    ElementRenewal renewal;
+    return decode(value, renewal);
+  }
   if (key == kRetiredKey) {
     Reader reader(value);
     Context retired;
@@ -67,12 +71,14 @@ bool decode_element(ByteView key, ByteView bytes, const Context& context, Entrie
   const bool counts = type_in(key) != ValueType::kNone && type_in(key) != ValueType::kSet;
   return std::all_of(entries.begin(), entries.end(), [&](const Entry& entry) {
     if (!context.covers(entry.dot) || !is_valid_rule(key, entry) ||
-        (type_in(key) != ValueType::kString && entry.lifetime.id != 0)) {
+        (type_in(key) == ValueType::kNone && entry.lifetime.id != 0)) {
       return false;
     }
-    return entry.kind == Entry::Kind::kValue       ? is_valid_value(key, entry)
-           : entry.kind == Entry::Kind::kTombstone ? entry.lifetime.id != 0 && entry.value.empty()
-                                                   : counts && Amount::decode(entry.value);
+    if (entry.kind == Entry::Kind::kTombstone) {
+      return key == kStringKey && entry.lifetime.id != 0 && entry.value.empty();
+    }
+    return entry.kind == Entry::Kind::kValue ? is_valid_value(key, entry)
+                                             : counts && Amount::decode(entry.value);
   });
 }
 
@@ -117,7 +123,7 @@ void MergeRecord::load_own(const Row& row) {
       count(key, entries, 1);
     }));
   }
-  if (expiry_ || strings_.deadlines > 0) {
+  if (expiry_ || strings_.deadlines > 0 || element_lifetimes_.has_deadlines()) {
     apply_horizon();
     set_deadline();
   }
@@ -132,6 +138,9 @@ void MergeRecord::clear() {
   checksum_ = 0;
   type_ = ValueType::kNone;
   strings_ = {};
+  element_lifetimes_.clear();
+  without_lifetime_ = {};
+  ended_.reset();
   if (expiry_ || !first_end_.is_never()) {
     first_end_ = {};
     expiry_.reset();
@@ -187,12 +196,10 @@ std::optional<ElementValue> MergeRecord::find(ByteView name, WallMs now) const {
   } else {
     entries_of(element_key(type_, name), entries);
   }
-  if (has_expired_part(now) && expires_in_parts()) {
+  if (type_ == ValueType::kString && has_expired_part(now) && expires_in_parts()) {
     leave_unexpired(entries, now);
   }
-  if (hides_entries()) {
-    leave_visible(entries);
-  }
+  leave_visible(entries);
   return value_of(entries);
 }
 
@@ -250,10 +257,13 @@ void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
     live_[static_cast<std::size_t>(type_in(key))] += is_live(entries) ? step : 0;
     for (const Entry& entry : entries) {
       leftovers_ += entry.kind >= Entry::Kind::kOffset ? step : 0;
-      if (entry.lifetime.id != 0) {
+      if (entry.lifetime.id != 0 && type_in(key) == ValueType::kString) {
         strings_.entries += short_step;
         strings_.deadlines += entry.lifetime.end.is_never() ? 0 : short_step;
       }
+    }
+    if (is_collection(type_in(key))) {
+      count_lifetimes(type_in(key), entries, sign);
     }
     if (survivors_.horizon != kNoHorizon) {
       survivors_.count(type_in(key), entries, step);
@@ -265,8 +275,10 @@ void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
       strings_.renewals += short_step;
       strings_.deadlines += is_persistent(entry) ? 0 : short_step;
     }
-  } else {
+  } else if (lifetime_in(key) == 0) {
     leftovers_ += step * entries.size();
+  } else if (sign > 0) {
+    element_lifetimes_.set_renewals(lifetime_in(key), entries);
   }
 }
 
@@ -289,6 +301,11 @@ void MergeRecord::store(ByteView key, ByteView entries) {
   }
 }
 
+bool MergeRecord::has_collection() const {
+  return std::any_of(live_.begin() + static_cast<std::size_t>(ValueType::kHash), live_.end(),
+                     [](std::size_t elements) { return elements > 0; });
+}
+
 bool MergeRecord::has_mixed_types() const {
   return std::ranges::count(visible(), std::size_t{0}) + 1 < std::ssize(live_);
 }
@@ -308,8 +325,11 @@ std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_typ
 }
 
 void MergeRecord::summarize() {
+  show_ended();
+  regroup();
   const bool involves_expiry = expiry_ || strings_.deadlines > 0 || !first_end_.is_never() ||
-                               survivors_.horizon != kNoHorizon || hides_entries();
+                               survivors_.horizon != kNoHorizon || hides_entries() ||
+                               element_lifetimes_.has_deadlines();
   if (involves_expiry) {
     apply_horizon();
   }

@@ -21,6 +21,7 @@
 #include <span>
 #include <vector>
 
+#include "dynamo/merge/element_lifetimes.h"
 #include "dynamo/merge/element_map.h"
 #include "dynamo/merge/entry.h"
 #include "dynamo/merge/expiry.h"
@@ -28,9 +29,6 @@
 #include "dynamo/records/version.h"
 
 namespace kvorum::dynamo {
-
-// Stored: append new ones.
-enum class ValueType : std::uint8_t { kNone = 0, kString, kHash, kSet, kSortedSet };
 
 inline constexpr std::uint32_t kSummaryTypeMask = 7;
 // Of a Row's only sibling, which may be cold.
@@ -65,6 +63,7 @@ struct Writer {
   Dot dot;
   HybridTime stamp;
   const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
+  bool may_begin_lifetime = true;   // of a collection; not before cluster version 21
 };
 
 // One write, as the new entries of the elements that it changed. Borrows them.
@@ -99,6 +98,7 @@ struct Stability {
   // Whether the replica writes no more, and `limit` covers all that is left of its writes.
   std::function<bool(const Context::Seen&)> is_retired;
   bool may_fold = false;  // true on at most one replica at a time
+  WallMs passed = {};     // this replica has all writes from before any clock reached this time
 };
 
 // A form of a large record that the reader derives from it and caches.
@@ -113,6 +113,8 @@ class RecordView {
 
 class MergeRecord {
  public:
+  static constexpr std::size_t kMaxUnusedRenewals = 8;  // of the collections that a write removes
+
   struct Merged {
     bool changed = false;
     bool obsolete = false;  // the other record has entries that were dropped here long ago
@@ -144,15 +146,20 @@ class MergeRecord {
   bool exists(WallMs now) const {
     return type_ != ValueType::kNone && (!deadline_ || *deadline_ > now);
   }
-  // Whether the key is a string whose parts have different deadlines. deadline() is the last one.
+  // Whether parts of the key have different deadlines. deadline() is the last one.
   bool expires_in_parts() const { return first_end_ != EndTime::at(deadline_); }
   bool has_expired_part(WallMs now) const {
     return !first_end_.is_never() && first_end_.has_passed(now);
   }
   Deadlines deadlines() const;  // of all parts, in ascending order
+  // Hides the fields and members that have ended by then, until the next change or call. Those
+  // that end last stay, because callers ask exists() about them.
+  void read_at(WallMs now) const;
   // The elements of type(). Values are valid until the next change.
-  std::size_t size() const { return visible()[static_cast<std::size_t>(type_)]; }
-  // `now` matters only if the key expires in parts.
+  std::size_t size() const {
+    return ended_ ? unended_size_ : visible()[static_cast<std::size_t>(type_)];
+  }
+  // `now` matters only for a string that expires in parts.
   std::optional<ElementValue> find(ByteView name, WallMs now = {}) const;
   void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
   // Appends the names of the elements among the next `count` from `from` on, and returns where to
@@ -190,7 +197,8 @@ class MergeRecord {
   // Whether a write has left something that collect() may remove later.
   bool has_leftovers() const {
     return leftovers_ > 0 || hides_entries() || has_unused_renewals() ||
-           (expiry_ && strings_.entries > 0 && !uses_key_expiry());
+           element_lifetimes_.has_unused_renewals() || elements_end_in_parts() ||
+           (expiry_ && type_ != ValueType::kNone && !uses_key_expiry());
   }
 
   // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
@@ -210,10 +218,10 @@ class MergeRecord {
     HybridTime horizon = kNoHorizon;  // kNoHorizon: they are not counted
     Counts elements = {};             // with an entry that the horizon does not hide
     std::size_t earlier = 0;
-    std::size_t later = 0;
+    Counts later = {};
 
     void count(ValueType type, const Entries& entries, std::size_t step);
-    bool any() const { return later > 0; }
+    bool any() const { return later != Counts(); }
   };
   // Counts the entries that earlier releases cannot read.
   struct StringCounts {
@@ -235,7 +243,16 @@ class MergeRecord {
     return strings_.renewals > 0 && live_[static_cast<std::size_t>(ValueType::kString)] == 0;
   }
 
+  bool has_collection() const;  // whether a field or member is live
+  bool elements_end_in_parts() const { return is_collection(type_) && expires_in_parts(); }
+
   // record_expiry.cc
+  using Ends = boost::container::small_vector<EndTime, 4>;
+  Ends ends_of_parts() const;
+  EndTime end_of_element(const Entry& entry, const KeyExpiry& key_expiry) const;
+  void count_lifetimes(ValueType type, const Entries& entries, int sign);
+  void regroup();
+  void show_ended() const;
   void apply_horizon();
   void set_deadline();
   KeyExpiry key_expiry() const;
@@ -253,6 +270,10 @@ class MergeRecord {
 
   void copy_summary(const MergeRecord& from);                   // draft.cc
   Bytes flat_string(const Dot& dot, const Unite& unite) const;  // flatten.cc
+  Bytes flat_parts(const Entries& entries, std::span<const Lifetimes::Part> parts, const Dot& dot,
+                   const Unite& unite) const;
+  void flatten_parts(const Dot& dot);
+  void flatten_whole(const Dot& dot, const Unite& unite);
   void forget(Context retired);
   void summarize();
   bool has_mixed_types() const;
@@ -265,12 +286,16 @@ class MergeRecord {
   std::size_t leftovers_ = 0;
   std::uint32_t checksum_ = 0;  // the sum over all entries
   StringCounts strings_;
+  ElementLifetimes element_lifetimes_;
+  Counts without_lifetime_ = {};  // the live entries of collections
   ValueType type_ = ValueType::kNone;
   std::optional<Expiry> expiry_;  // the winning one
   Survivors survivors_;
   HybridTime hidden_before_;
-  std::optional<WallMs> deadline_;  // as a reader sees it
-  EndTime first_end_;               // of any part
+  std::optional<WallMs> deadline_;        // as a reader sees it
+  EndTime first_end_;                     // of any part
+  mutable std::optional<EndTime> ended_;  // read_at() hides the elements that end by then
+  mutable std::size_t unended_size_ = 0;
   mutable std::unique_ptr<RecordView> view_;
   std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };

@@ -22,7 +22,7 @@ void MergeRecord::Survivors::count(ValueType type, const Entries& entries, std::
   }
   elements[static_cast<std::size_t>(type)] += has_later || has_lifetime ? step : 0;
   earlier += has_earlier ? step : 0;
-  later += has_later ? step : 0;
+  later[static_cast<std::size_t>(type)] += has_later ? step : 0;
 }
 
 // Usually no timestamp has reached the horizon, so changing the TTL of a large key needs no scan.
@@ -58,14 +58,11 @@ KeyExpiry MergeRecord::key_expiry() const {
 }
 
 bool MergeRecord::uses_key_expiry() const {
-  Counts counts = live_;
-  if (strings_.entries > 0) {
-    Entries string;
-    entries_of(kStringKey, string);
-    counts[static_cast<std::size_t>(ValueType::kString)] = std::ranges::any_of(
-        string, [&](const Entry& one) { return one.lifetime.id == 0 && is_live(string, one); });
-  }
-  return counts != Counts();
+  Entries string;
+  entries_of(kStringKey, string);
+  return without_lifetime_ != Counts() || std::ranges::any_of(string, [&](const Entry& one) {
+           return one.lifetime.id == 0 && is_live(string, one);
+         });
 }
 
 Lifetimes MergeRecord::lifetimes_of(const Entries& string, const KeyExpiry& key_expiry) const {
@@ -74,50 +71,107 @@ Lifetimes MergeRecord::lifetimes_of(const Entries& string, const KeyExpiry& key_
   return {string, renewals, key_expiry};
 }
 
-void MergeRecord::set_deadline() {
-  if (!shows_lifetimes()) {
-    deadline_ = key_expiry().deadline;
-    first_end_ = EndTime::at(deadline_);
+void MergeRecord::count_lifetimes(ValueType type, const Entries& entries, int sign) {
+  for (const Entry& entry : entries) {
+    if (!is_live(entries, entry)) {
+      continue;
+    }
+    if (entry.lifetime.id != 0) {
+      element_lifetimes_.count(type, entry, sign);
+    } else {
+      without_lifetime_[static_cast<std::size_t>(type)] += static_cast<std::size_t>(sign);
+    }
+  }
+}
+
+void MergeRecord::regroup() {
+  if (!element_lifetimes_.is_stale()) {
     return;
   }
-  Entries string;
-  entries_of(kStringKey, string);
-  const Lifetimes lifetimes = lifetimes_of(string, key_expiry());
-  EndTime last{0};
-  first_end_ = {};
-  for (const Lifetimes::Part& part : lifetimes.parts()) {
-    first_end_ = std::min(first_end_, part.end);
-    last = std::max(last, part.end);
+  element_lifetimes_.restart();
+  without_lifetime_ = {};
+  each_entries([this](ValueType type, ByteView, const Entries& entries) {
+    if (is_collection(type)) {
+      count_lifetimes(type, entries, 1);
+    }
+  });
+}
+
+EndTime MergeRecord::end_of_element(const Entry& entry, const KeyExpiry& key_expiry) const {
+  return entry.lifetime.id != 0 ? element_lifetimes_.end_of(entry)
+                                : EndTime::at(key_expiry.deadline);
+}
+
+// In ascending order, and never empty.
+MergeRecord::Ends MergeRecord::ends_of_parts() const {
+  Ends ends;
+  if (shows_lifetimes()) {
+    Entries string;
+    entries_of(kStringKey, string);
+    const Lifetimes lifetimes = lifetimes_of(string, key_expiry());
+    for (const Lifetimes::Part& part : lifetimes.parts()) {
+      ends.push_back(part.end);
+    }
   }
-  deadline_ = last.deadline();
+  for (const auto& group : element_lifetimes_.groups()) {
+    if (group.type == type_) {
+      ends.push_back(group.end);
+    }
+  }
+  const Counts& others = hides_entries() ? survivors_.later : without_lifetime_;
+  if (ends.empty() || (is_collection(type_) && others[static_cast<std::size_t>(type_)] > 0)) {
+    ends.push_back(EndTime::at(key_expiry().deadline));
+  }
+  std::sort(ends.begin(), ends.end());
+  ends.erase(std::unique(ends.begin(), ends.end()), ends.end());
+  return ends;
+}
+
+void MergeRecord::set_deadline() {
+  const Ends ends = ends_of_parts();
+  first_end_ = ends.front();
+  deadline_ = ends.back().deadline();
 }
 
 MergeRecord::Deadlines MergeRecord::deadlines() const {
   Deadlines all;
-  if (!expires_in_parts()) {
-    all.resize(deadline() ? 1 : 0, deadline().value_or(WallMs()));
-    return all;
-  }
-  Entries string;
-  entries_of(kStringKey, string);
-  const Lifetimes lifetimes = lifetimes_of(string, key_expiry());
-  for (const Lifetimes::Part& part : lifetimes.parts()) {
-    if (const auto deadline = part.end.deadline()) {
+  for (const EndTime end : expires_in_parts() ? ends_of_parts() : Ends{EndTime::at(deadline())}) {
+    if (const auto deadline = end.deadline()) {
       all.push_back(*deadline);
     }
   }
-  std::sort(all.begin(), all.end());
-  all.erase(std::unique(all.begin(), all.end()), all.end());
   return all;
 }
 
-void MergeRecord::leave_visible(Entries& entries) const {
-  if (hides_entries()) {
-    const auto is_hidden = [this](const Entry& one) {
-      return is_written_before(one, hidden_before_);
-    };
-    entries.erase(std::remove_if(entries.begin(), entries.end(), is_hidden), entries.end());
+void MergeRecord::read_at(WallMs now) const {
+  if (!has_expired_part(now) || !elements_end_in_parts()) {
+    return show_ended();
   }
+  const Ends ends = ends_of_parts();
+  const EndTime ended =
+      *std::prev(std::upper_bound(ends.begin(), ends.end() - 1, EndTime::at(now)));
+  if (std::exchange(ended_, ended) != ended) {
+    view_.reset();
+    unended_size_ = 0;
+    each([this](ByteView, const ElementValue&) { ++unended_size_; });
+  }
+}
+
+void MergeRecord::show_ended() const {
+  if (std::exchange(ended_, std::nullopt)) {
+    view_.reset();
+  }
+}
+
+void MergeRecord::leave_visible(Entries& entries) const {
+  if (!hides_entries() && !ended_) {
+    return;
+  }
+  const auto is_hidden = [this](const Entry& one) {
+    return is_written_before(one, hidden_before_) || (ended_ && one.kind != Entry::Kind::kOffset &&
+                                                      end_of_element(one, key_expiry()) <= *ended_);
+  };
+  entries.erase(std::remove_if(entries.begin(), entries.end(), is_hidden), entries.end());
 }
 
 // The parts that end last stay, because callers ask exists() about those.

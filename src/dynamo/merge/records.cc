@@ -84,6 +84,7 @@ void Records::read(Partition& partition, const ReadRequest& request, Result& res
   const Open opened = open(partition, request.key);
   MergeRecord& record = opened.record;
   const WallMs now = std::max(self_.now.wall, request.after.wall());
+  record.read_at(now);
   result.reply.clear();
   auto done = self_.options.interpreter->read(
       {request.key, request.command, record, opened.large != nullptr, now, partition.config.id},
@@ -108,7 +109,7 @@ Writer Records::begin_write(Partition& partition, const MergeRecord& record, Hyb
   self_.clock.stamp(fresh, {}, std::max(after, record.stamp()));
   partition.on_write(fresh.dot);
   delta_.clear();
-  return {fresh.dot, fresh.stamp};
+  return {fresh.dot, fresh.stamp, nullptr, self_.options.interpreter->may_begin_lifetimes()};
 }
 
 void Records::end_write(Partition& partition, ByteView key, const Open& opened,
@@ -134,6 +135,7 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
   const Open opened = open(partition, request.key);
   MergeRecord& record = opened.record;
   const WallMs now = std::max(self_.now.wall, request.after.wall());
+  record.read_at(now);
   edits_.clear();
   edits_.emplace_back();
   result.reply.clear();

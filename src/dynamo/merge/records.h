@@ -96,6 +96,7 @@ class Records final : public RecordKind {
   bool replace_older(Partition& partition, ByteView key);
   Received merge_row(Partition& partition, ByteView key, ByteView bytes, const Context& their_cut);
   void note_losers(const Partition& partition, ByteView key);
+  std::optional<WallMs> passed_everywhere(const Partition& partition) const;
   bool is_purgeable(const Partition& partition, const Row& row) const;
   Stability stability(const Partition& partition) const;
 

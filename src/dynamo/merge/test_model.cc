@@ -17,7 +17,7 @@ constexpr std::uint64_t kModelStampStep = 1024;  // the lower bits tell the repl
 
 }  // namespace
 
-Model::Model() {
+Model::Model(std::size_t upgraded_at) : upgraded_at_(upgraded_at) {
   for (unsigned at = 0; at < kReplicas; ++at) {
     const State empty{std::make_shared<MergeRecord>(), {}};
     replicas_[at] = {{{NodeId(at + 1), Incarnation(1)}, 0}, empty, empty};
@@ -54,6 +54,13 @@ bool Model::store(std::size_t at, MergeRecord changed, const WriteSet& seen) {
   check(row_bytes(loaded) == bytes && loaded.size() == stored.size() &&
             loaded.has_leftovers() == stored.has_leftovers() && show(loaded) == shown,
         "a wrong summary");
+  for (const WallMs now :
+       is_collection(loaded.type()) ? loaded.deadlines() : MergeRecord::Deadlines()) {
+    loaded.read_at(now);
+    const std::string left = loaded.exists(now) ? show(loaded) : "-";
+    const std::string due = expected(seen, now);
+    check(left == due, fmt::format("{} instead of {} at {}", left, due, now.value()));
+  }
   for (std::size_t other = 0; other < kReplicas; ++other) {
     if (other != at && record(other).context() == stored.context()) {
       check(row_bytes(record(other)) == bytes, "equal contexts in different records");
@@ -71,7 +78,8 @@ Writer Model::next_writer(std::size_t at) {
     steps = replica.now.seen[i] ? std::max(steps, seen) : steps;
   }
   const std::uint64_t own = replica.last.replica.incarnation.value() * kReplicas + at;
-  return {replica.last, {(steps + 1) * kModelStampStep + own}};
+  return {
+      replica.last, {(steps + 1) * kModelStampStep + own}, nullptr, writes_.size() >= upgraded_at_};
 }
 
 Model::Write& Model::begin_write(const Writer& writer) {
@@ -215,6 +223,23 @@ bool Model::stabilize(Context& limit) {
   return true;
 }
 
+// No reader notices a collection, but two of its steps matter to concurrent writes: the removal of
+// deleted values, and that of an unused expiry time for entries without a lifetime.
+Model::FactSet Model::collected(std::size_t at, const Context& limit) const {
+  Knowledge known = knowledge_of(replicas_[at].now.seen);
+  if (record(at).hidden_before() != HybridTime()) {
+    return {};
+  }
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    known.tombstones[i] = known.tombstones[i] && limit.covers(writes_[i]->writer.dot);
+  }
+  const bool drops_expiry =
+      select(known.facts, has_no_lifetime).none() && limit.covers(record(at).context());
+  return deleted_values(known) | select(known.facts, [drops_expiry](const Fact& one) {
+           return drops_expiry && one.type == ValueType::kNone;
+         });
+}
+
 bool Model::collect(std::size_t at) {
   Context limit;
   if (writes_.size() == kMaxWrites || !stabilize(limit)) {
@@ -226,6 +251,7 @@ bool Model::collect(std::size_t at) {
     return false;
   }
   Write& write = begin_write(next_writer(at));
+  write.retracts.facts = collected(at, limit);
   MergeRecord changed = copy(at);
   changed.collect(stability, write.writer, &write.delta);
   commit(at, std::move(changed), write, "collect");

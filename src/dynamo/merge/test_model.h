@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,7 +27,8 @@ class Model {
   static constexpr std::size_t kReplicas = 3;
   static constexpr std::size_t kMaxWrites = 64;
 
-  Model();
+  // Collections get lifetimes from the write with this number on, as after an upgrade.
+  explicit Model(std::size_t upgraded_at = 0);
 
   // Two commands that are separated by ";" form a block, which is one write.
   bool write(std::size_t at, const std::string& command);
@@ -56,8 +58,8 @@ class Model {
     Edit::Step step;
     Expiry expiry;
     Entry::Rule rule = {};
-    Lifetime lifetime = {};     // of a string
-    std::size_t run_start = 0;  // of a string's increment: the first of those that end with it
+    Lifetime lifetime = {};
+    std::size_t run_start = 0;  // of an increment: the first of those that end with it
   };
   // What SET, EXPIRE or PERSIST has decided for the lifetimes that it saw.
   struct Renewal {
@@ -72,18 +74,28 @@ class Model {
     std::optional<std::size_t> renewed_by = {};  // a write
     std::uint64_t renewed_lifetime = 0;
   };
-  // All that is stated and not retracted. The last two are sets of the writes that stated them.
+  // The same for the lifetime of a collection.
+  struct Deadline {
+    std::uint64_t lifetime = 0;
+    EndTime end;
+    bool is_fallback = false;
+    HybridTime stamp;
+
+    friend auto operator<=>(const Deadline&, const Deadline&) = default;
+  };
+  // All that is stated and not retracted. A WriteSet has the writes that stated it.
   struct Knowledge {
     FactSet facts;
     WriteSet tombstones;
     WriteSet renewals;
+    std::set<Deadline> deadlines;
   };
   struct View {
     FactSet visible;  // of elements
     ValueType type = ValueType::kNone;
     std::optional<Expiry> winner;
     bool has_lapsed = false;
-    std::optional<WallMs> key_deadline;  // by `winner`, which applies only to collections
+    std::optional<WallMs> key_deadline;  // by `winner`, which applies only without a lifetime
     std::optional<WallMs> deadline;
   };
   struct State {
@@ -119,8 +131,10 @@ class Model {
   std::optional<Expiry> winner_of(const FactSet& facts) const;
   View view_of(const Knowledge& known) const;
   std::string base_of(const std::vector<std::size_t>& puts) const;
-  std::string expected(const WriteSet& seen) const;
+  std::string expected(const WriteSet& seen, WallMs now = {}) const;
   // `write` is the last of writes_, and `known` becomes what its replica knows after it.
+  void remove_invisible(const View& view, bool starts_anew, WallMs now, Write& write,
+                        Knowledge& known) const;
   void interpret(const Edit& edit, const Replica& replica, Write& write) const;
   void interpret_expiry(const Edit& edit, const View& view, bool starts_anew, bool had_collection,
                         WallMs now, Write& write, Knowledge& known) const;
@@ -133,9 +147,22 @@ class Model {
   std::vector<Part> parts_of(const Knowledge& known) const;
   void leave_tombstone(HybridTime stamp, Write& write, Knowledge& known) const;
   void remove_ended(EndTime now, Write& write, Knowledge& known) const;
+  FactSet deleted_values(const Knowledge& known) const;
+  void hide_overwritten(Write& write, Knowledge& known) const;
   void delete_string(Write& write, Knowledge& known) const;
   void join_lifetime(const Knowledge& known, Write& write) const;
   void renew(EndTime end, WallMs now, Write& write, Knowledge& known) const;
+  // test_oracle_elements.cc
+  static bool has_no_lifetime(const Fact& one) {
+    return is_collection(one.type) && one.lifetime.id == 0;
+  }
+  static std::optional<Deadline> deadline_of(const Knowledge& known, std::uint64_t lifetime);
+  EndTime end_of(const Knowledge& known, const View& view, std::size_t write) const;
+  void join_elements(const Knowledge& known, const View& view, bool starts_anew,
+                     Write& write) const;
+  static void set_deadline(const Deadline& deadline, Knowledge& known);
+  void renew_elements(EndTime end, const Write& write, Knowledge& known) const;
+  void retire_deadlines(const Write& write, Knowledge& known) const;
 
   MergeRecord copy(std::size_t at) const;
   Writer next_writer(std::size_t at);
@@ -143,10 +170,12 @@ class Model {
   void commit(std::size_t at, MergeRecord record, Write& write, const std::string& name);
   bool store(std::size_t at, MergeRecord record, const WriteSet& seen);
   void check(bool holds, const std::string& what);
+  FactSet collected(std::size_t at, const Context& limit) const;
   bool stabilize(Context& limit);
   Context context_of(const WriteSet& writes) const;
   std::uint64_t hash_of(const WriteSet& writes) const;
 
+  std::size_t upgraded_at_;
   std::array<Replica, kReplicas> replicas_;
   std::vector<std::shared_ptr<const Write>> writes_;
   std::vector<ReplicaId> crashed_;

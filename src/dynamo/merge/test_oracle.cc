@@ -17,10 +17,6 @@ namespace {
 
 HybridTime just_after(HybridTime stamp) { return {stamp.packed + 1}; }
 
-bool is_collection(ValueType type) {
-  return type != ValueType::kNone && type != ValueType::kString;
-}
-
 // The TTL that the writer of a collection with a deadline leaves behind, if its command sets none.
 Expiry inherited_expiry(Expiry expiry, bool has_lapsed, std::optional<WallMs> deadline,
                         WallMs now) {
@@ -43,6 +39,10 @@ Model::Knowledge Model::knowledge_of(const WriteSet& seen) const {
       known.facts = (known.facts & ~write.retracts.facts) | write.states.facts;
       known.tombstones = (known.tombstones & ~write.retracts.tombstones) | write.states.tombstones;
       known.renewals = (known.renewals & ~write.retracts.renewals) | write.states.renewals;
+      std::erase_if(known.deadlines, [&write](const Deadline& one) {
+        return write.retracts.deadlines.contains(one);
+      });
+      known.deadlines.insert(write.states.deadlines.begin(), write.states.deadlines.end());
     }
   }
   return known;
@@ -69,17 +69,7 @@ ValueType Model::type_of(const FactSet& facts) const {
 
 // An increment counts as written when its replica last incremented the element.
 HybridTime Model::written_at(const FactSet& facts, std::size_t write) const {
-  const auto is_increment = [&](std::size_t i) {
-    return facts[2 * i] && fact(2 * i).step.action == Edit::Step::Action::kAdd &&
-           fact(2 * i).type == fact(2 * write).type &&
-           fact(2 * i).step.name == fact(2 * write).step.name &&
-           writes_[i]->writer.dot.replica == writes_[write]->writer.dot.replica;
-  };
-  HybridTime stamp = writes_[write]->writer.stamp;
-  for (std::size_t i = write; is_increment(write) && i < writes_.size(); ++i) {
-    stamp = is_increment(i) ? std::max(stamp, writes_[i]->writer.stamp) : stamp;
-  }
-  return stamp;
+  return stamp_of(last_of_run({facts, {}, {}, {}}, write));
 }
 
 std::optional<Expiry> Model::winner_of(const FactSet& facts) const {
@@ -100,23 +90,30 @@ Model::View Model::view_of(const Knowledge& known) const {
   View view;
   view.winner = winner_of(known.facts);
   const Expiry expiry = view.winner.value_or(Expiry());
-  FactSet strings;
+  FactSet with_lifetime;
   FactSet later;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
     view.visible[2 * i] = known.facts[2 * i] && !is_deleted(known, i);
-    strings[2 * i] = view.visible[2 * i] && fact(2 * i).type == ValueType::kString;
-    later[2 * i] =
-        view.visible[2 * i] && !strings[2 * i] && written_at(known.facts, i) >= expiry.horizon;
+    with_lifetime[2 * i] = view.visible[2 * i] && fact(2 * i).lifetime.id != 0;
+    later[2 * i] = view.visible[2 * i] && !with_lifetime[2 * i] &&
+                   written_at(known.facts, i) >= expiry.horizon;
   }
   view.has_lapsed = later.any();
-  view.visible = view.has_lapsed ? later | strings : view.visible;
+  view.visible = view.has_lapsed ? later | with_lifetime : view.visible;
   view.type = type_of(view.visible);
   if (view.type != ValueType::kNone && !view.has_lapsed) {
     view.key_deadline = expiry.deadline;
   }
-  view.deadline = view.type == ValueType::kString
-                      ? std::ranges::max(parts_of(known), {}, &Part::end).end.deadline()
-                      : view.key_deadline;
+  EndTime last{0};
+  for (std::size_t i = 0; is_collection(view.type) && i < writes_.size(); ++i) {
+    if (view.visible[2 * i] && fact(2 * i).type == view.type) {
+      last = std::max(last, end_of(known, view, i));
+    }
+  }
+  if (view.type == ValueType::kString) {
+    last = std::ranges::max(parts_of(known), {}, &Part::end).end;
+  }
+  view.deadline = view.type != ValueType::kNone ? last.deadline() : std::nullopt;
   return view;
 }
 
@@ -139,12 +136,14 @@ std::string Model::base_of(const std::vector<std::size_t>& puts) const {
                    "{}", last.rule == Entry::Rule::kMinScore ? *scores.begin() : *scores.rbegin());
 }
 
-std::string Model::expected(const WriteSet& seen) const {
-  const View view = view_of(knowledge_of(seen));
+std::string Model::expected(const WriteSet& seen, WallMs now) const {
+  const Knowledge known = knowledge_of(seen);
+  const View view = view_of(known);
   std::map<std::string, ShownElement> elements;
   std::map<std::string, std::vector<std::size_t>> puts;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
-    if (!view.visible[2 * i] || fact(2 * i).type != view.type) {
+    if (!view.visible[2 * i] || fact(2 * i).type != view.type ||
+        (is_collection(view.type) && end_of(known, view, i).has_passed(now))) {
       continue;
     }
     const Edit::Step& step = fact(2 * i).step;
@@ -156,7 +155,27 @@ std::string Model::expected(const WriteSet& seen) const {
       element.base = base_of(puts[step.name]);
     }
   }
-  return show(view.type, elements, view.deadline);
+  return show(elements.empty() ? ValueType::kNone : view.type, elements, view.deadline);
+}
+
+// What a write that changes the key removes first.
+void Model::remove_invisible(const View& view, bool starts_anew, WallMs now, Write& write,
+                             Knowledge& known) const {
+  const Knowledge before = known;
+  const bool keeps_string = view.type == ValueType::kString && !starts_anew;
+  const bool is_mixed =
+      select(view.visible, [&view](const Fact& one) { return one.type != view.type; }).any();
+  if (view.type != ValueType::kNone && !keeps_string && (starts_anew || is_mixed)) {
+    known.facts &= ~deleted_values(known);
+  }
+  remove_ended(keeps_string ? EndTime::at(now) : EndTime(), write, known);
+  for (std::size_t i = 0; i + 1 < writes_.size(); ++i) {
+    if (is_collection(fact(2 * i).type) &&
+        (!view.visible[2 * i] || fact(2 * i).type != view.type || starts_anew ||
+         end_of(before, view, i).has_passed(now))) {
+      known.facts.reset(2 * i);
+    }
+  }
 }
 
 void Model::interpret(const Edit& edit, const Replica& replica, Write& write) const {
@@ -175,12 +194,8 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
   const std::size_t number = writes_.size() - 1;
 
   Knowledge known = before;
-  const bool keeps_string = view.type == ValueType::kString && !starts_anew;
-  remove_ended(keeps_string ? EndTime::at(replica.clock) : EndTime(), write, known);
-  known.facts = select(known.facts, [](const Fact& one) { return !is_collection(one.type); }) |
-                select(view.visible, [&](const Fact& one) {
-                  return is_collection(one.type) && one.type == view.type && !starts_anew;
-                });
+  remove_invisible(view, starts_anew, replica.clock, write, known);
+  retire_deadlines(write, known);
   if (edit.clears && !writes_string) {
     delete_string(write, known);
   }
@@ -190,6 +205,11 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
       known.renewals.reset();
     } else if (writes_string) {
       join_lifetime(known, write);
+    } else {
+      join_elements(known, view, starts_anew, write);
+    }
+    if (edit.rule == Entry::Rule::kUnion) {
+      hide_overwritten(write, known);
     }
     if (step.action != Edit::Step::Action::kAdd) {
       known.facts = select(known.facts, [&](const Fact& one) {
@@ -201,16 +221,20 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
     }
     known.facts[2 * number] = adds;
   }
+  retire_deadlines(write, known);
   if (edit.expiry != Edit::Expiry::kKeep) {
-    renew(edit.expiry == Edit::Expiry::kSet ? EndTime::at(edit.deadline) : EndTime(), replica.clock,
-          write, known);
+    const EndTime end = edit.expiry == Edit::Expiry::kSet ? EndTime::at(edit.deadline) : EndTime();
+    renew(end, replica.clock, write, known);
+    renew_elements(end, write, known);
   }
-  const bool had_collection =
-      select(before.facts, [](const Fact& one) { return is_collection(one.type); }).any();
+  const bool had_collection = select(before.facts, has_no_lifetime).any();
   interpret_expiry(edit, view, starts_anew, had_collection, replica.clock, write, known);
 
   const auto difference = [](const Knowledge& a, const Knowledge& b) {
-    return Knowledge{a.facts & ~b.facts, a.tombstones & ~b.tombstones, a.renewals & ~b.renewals};
+    Knowledge rest{a.facts & ~b.facts, a.tombstones & ~b.tombstones, a.renewals & ~b.renewals,
+                   a.deadlines};
+    std::erase_if(rest.deadlines, [&b](const Deadline& one) { return b.deadlines.contains(one); });
+    return rest;
   };
   write.states = difference(known, before);
   write.retracts = difference(before, known);
@@ -219,8 +243,7 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
 void Model::interpret_expiry(const Edit& edit, const View& view, bool starts_anew,
                              bool had_collection, WallMs now, Write& write,
                              Knowledge& known) const {
-  const bool exists =
-      select(known.facts, [](const Fact& one) { return is_collection(one.type); }).any();
+  const bool exists = select(known.facts, has_no_lifetime).any();
   const bool sets = exists && edit.expiry != Edit::Expiry::kKeep;
   const HybridTime after_write = just_after(write.writer.stamp);
   std::optional<Expiry> expiry = view.winner;

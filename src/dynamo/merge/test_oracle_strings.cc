@@ -139,6 +139,24 @@ void Model::remove_ended(EndTime now, Write& write, Knowledge& known) const {
   }
 }
 
+// A SET that has not seen them may still remove their tombstone, so it matters who removes them.
+Model::FactSet Model::deleted_values(const Knowledge& known) const {
+  FactSet deleted;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    deleted[2 * i] = known.facts[2 * i] && is_deleted(known, i);
+  }
+  return deleted;
+}
+
+// Rule 6, for a PFADD.
+void Model::hide_overwritten(Write& write, Knowledge& known) const {
+  const std::vector<Part> parts = parts_of(known);
+  if (!parts.empty() && is_value(parts.front().write) &&
+      fact(2 * parts.front().write).rule != Entry::Rule::kUnion) {
+    leave_tombstone(stamp_of(parts.front().write), write, known);
+  }
+}
+
 // Rule 1.
 void Model::delete_string(Write& write, Knowledge& known) const {
   leave_tombstone(write.writer.stamp, write, known);

@@ -31,28 +31,33 @@ Stability Records::stability(const Partition& partition) const {
            (!partition.config.causal || self_.is_closed(seen.replica));
   };
   // A partitioned replica cannot know that it was fenced, so the role of folding never passes on.
-  return {partition.stable.limit(), is_retired, partition.config.replicas.front() == self_.id.node};
+  return {partition.stable.limit(), is_retired, partition.config.replicas.front() == self_.id.node,
+          passed_everywhere(partition).value_or(WallMs())};
 }
 
 // Another replica may have renewed the key in time, so this one must have all that the others wrote
 // until it expired. Their later writes remove what they see first.
-bool Records::is_purgeable(const Partition& partition, const Row& row) const {
-  const auto& deadline = row.siblings.front().deadline;
-  if (!deadline || self_.clock_source != ClockSource::kLeader ||
-      !partition.stable.limit().covers(row.context)) {
-    return false;
+std::optional<WallMs> Records::passed_everywhere(const Partition& partition) const {
+  if (self_.clock_source != ClockSource::kLeader) {
+    return std::nullopt;
   }
   Instant heard = self_.now.mono;
   for (const auto& [node, pair] : partition.pairs) {
     if (partition.waits_for(node)) {
       if (!pair.finished) {
-        return false;
+        return std::nullopt;
       }
       heard = std::min(heard, *pair.finished);
     }
   }
   const std::int64_t age_ms = (self_.now.mono - heard) / 1ms;
-  return *deadline <= self_.clock.reached_by_all() + -age_ms;
+  return self_.clock.reached_by_all() + -age_ms;
+}
+
+bool Records::is_purgeable(const Partition& partition, const Row& row) const {
+  const auto& deadline = row.siblings.front().deadline;
+  return deadline && partition.stable.limit().covers(row.context) &&
+         deadline <= passed_everywhere(partition);
 }
 
 RecordKind::Upkeep Records::examine(Partition& partition, ByteView key, const Row& row) {

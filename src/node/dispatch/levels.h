@@ -32,7 +32,7 @@ class Levels {
                       const std::optional<Level>& requested, Terms& terms,
                       std::unique_ptr<KeyLevels>& mixed) const;
   // The same for a listing in a leaderless keyspace: the strongest level of the keys that the
-  // pattern of its SCAN may match.
+  // pattern of its command may match.
   Result<void> choose_for_listing(const Session& session, const Keyspace& keyspace,
                                   const Command& scan, const std::optional<Level>& requested,
                                   Terms& terms) const;

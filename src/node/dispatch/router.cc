@@ -69,6 +69,16 @@ Result<void> adapt_to_cluster_port(const Router::Deps& deps, Command& command) {
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
 
+// Whether any one replica of each partition is not enough for a leaderless command.
+bool needs_listing(const Keyspace& keyspace, const Command& command, const Terms& terms,
+                   const Wrappers& around) {
+  const bool has_guarantee =
+      terms.met.r > 1 || terms.in_session || share_in(terms) != Share::kCount;
+  return is_listing(command.op) &&
+         (command.op != Op::kScan || scan_ordinal(command) < keyspace.partitions) &&
+         (around.listing || (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
+}
+
 bool asks_for_own_replicas(const Wrappers& around) {
   return around.level &&
          (around.level->kind == LevelKind::kEventual || around.level->kind == LevelKind::kPrefix);
@@ -131,7 +141,7 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   terms.with_receipt = around.receipt;
   std::unique_ptr<KeyLevels> mixed;
   if (auto chosen =
-          around.listing && keyspace->leaderless()
+          is_listing(command.op) && keyspace->leaderless()
               ? deps_.levels.choose_for_listing(session, *keyspace, command, around.level, terms)
               : deps_.levels.choose(session, *keyspace, command, around.level, terms, mixed);
       !chosen) {
@@ -536,7 +546,7 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
   if (command.op == Op::kFlush) {
     return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
   }
-  if (around.listing && scan_ordinal(command) < keyspace.partitions) {
+  if (needs_listing(keyspace, command, terms, around)) {
     return std::make_unique<Listing>(deps_.scatter_reads, deps_.operations, terms);
   }
   std::optional<PartitionId> first;  // of several keys the first one's, which a receipt tells of

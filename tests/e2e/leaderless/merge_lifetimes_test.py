@@ -1,4 +1,4 @@
-"""Strings and counters with conflict=merge: logouts hold, and what has expired stays expired."""
+"""With conflict=merge, logouts hold, and what has expired stays expired."""
 # Test group: processes
 
 import pathlib
@@ -48,6 +48,27 @@ class Lifetimes(Merging):
         self.wait_equal()
         wait_for(lambda: all(node.ask("GET", "visitor") == "1" for node in self.every()),
                  "only the open window to count")
+
+    def test_expired_fields_and_members_stay_expired(self):
+        one, _, three = self.every()
+        keys = ("session", "roles", "window")
+        with self.isolated(3):
+            ask_all(three, "HSET session visits 1", "SADD roles guest")
+            ask_all(one, "HSET session admin yes", "SADD roles admin")
+            one.ask("ZADD", "window", *(word for i in range(2000) for word in (i, f"old{i}")))
+            ask_all(one, *(f"PEXPIRE {key} 100" for key in keys))
+            self.wait_expired(one, *keys)
+            three.ask("ZADD", "window", 1, "new")
+            ask_all(three, *(f"EXPIRE {key} 3600" for key in keys))
+        self.wait_equal()
+        expected = {"HGETALL session": ["visits", "1"], "HEXISTS session admin": 0,
+                    "SMEMBERS roles": ["guest"], "SCARD roles": 1,
+                    "ZRANGE window 0 -1": ["new"], "ZCARD window": 1}
+        for node in self.every():
+            wait_for(lambda at=node: ask_all(at, *expected) == list(expected.values()),
+                     "only the elements with the long TTL")
+        self.assertEqual(ask_all(one, "HSETNX session admin no", "PERSIST roles", "SMEMBERS roles"),
+                         [1, 1, ["guest"]])
 
     def test_a_logout_wins_over_an_earlier_save_but_not_a_later_one(self):
         self.write_everywhere(1, "SET early a EX 3600", "SET late a EX 3600")

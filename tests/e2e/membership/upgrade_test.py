@@ -136,11 +136,17 @@ class Upgrade(unittest.TestCase):
             connection.ask(*CREATE_MERGING)
             wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
             self.assertEqual(connection.ask("KV.AT", "quorum", "INCRBY", "n", 5), 5)
+        with self.cluster.connect(1) as connection:  # node 3 must be able to store the hash
+            wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
+            self.assertEqual(connection.ask("KV.AT", "all", "HSET", "h", "f", "v"), 1)
+            self.assertEqual(connection.ask("KV.AT", "all", "EXPIRE", "h", 3600), 1)
+            self.assertEqual(sorted(connection.ask("KV.AT", "all", "KEYS", "*")), ["h", "n"])
 
     def check_merged_value(self, node):
         with self.cluster.connect(node) as connection:
             wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
             wait_for(lambda: connection.ask("KV.AT", "quorum", "GET", "n") == "5", "the counter")
+            self.assertEqual(connection.ask("KV.AT", "quorum", "HGET", "h", "f"), "v")
 
     def check_older_program_refuses_backups(self):
         file = os.path.join(self.cluster.dir, "backup")

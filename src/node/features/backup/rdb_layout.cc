@@ -40,7 +40,7 @@ void put_rdb_key_head(ByteView key, rdb::Kind kind, std::optional<WallMs> deadli
   rdb::put_string(out, key);
 }
 
-// The file has one deadline per key, so a string leaves out the parts that have expired by `now`.
+// The file has one deadline per key, so it leaves out the parts that have expired by `now`.
 void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, ClockOffset offset,
                  Bytes& out) {
   const auto kind = rdb_kind_of(record.type());
@@ -50,6 +50,7 @@ void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, Cl
     rdb::put_string(out, text_of(record.find({}, now).value_or(dynamo::ElementValue()), storage));
     return;
   }
+  record.read_at(now);
   rdb::put_length(out, record.size());
   record.each([&](ByteView name, const dynamo::ElementValue& value) {
     if (kind == rdb::Kind::kZset) {

@@ -88,8 +88,8 @@ kv::Table& MergeInterpreter::load(const Call& call) {
   }
   auto& view = record.view();
   // A view has a fixed cost of several kilobytes.
-  const bool deserves_view =
-      call.is_large && record.bytes() > scratch_.table().page_bytes() && !record.expires_in_parts();
+  const bool deserves_view = call.is_large && record.bytes() > scratch_.table().page_bytes() &&
+                             (is_collection(record.type()) || !record.expires_in_parts());
   if (!deserves_view) {
     view.reset();
   }

@@ -43,6 +43,8 @@ class MergeInterpreter final : public dynamo::Interpreter {
   std::int64_t next_script_time(WallMs now) {
     return scripts_.next_moment(clock_offset().to_system(now));
   }
+  bool may_begin_lifetimes() const override { return may_begin_lifetimes_; }
+  void allow_lifetimes(bool is_allowed) { may_begin_lifetimes_ = is_allowed; }
   void set_clock_offset(ClockOffset offset) { scratch_.table().set_clock_offset(offset); }
 
  private:
@@ -80,6 +82,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   Command command_;  // borrows from the current call
   ElementNames names_;
   Version version_;  // of a key that the last handler has written
+  bool may_begin_lifetimes_ = false;
 };
 
 }  // namespace kvorum::node

@@ -31,6 +31,7 @@ void reply_record_value(const dynamo::MergeRecord& record, ReplyWriter& reply) {
     Bytes storage;
     return reply.bulk(value ? text_of(*value, storage) : "");
   }
+  record.read_at({});  // as for a string, it shows the parts that have ended
   const auto packed = pack_elements(record);
   kv::is_plain_set(type) ? reply.array(packed.size()) : reply.map(packed.size());
   for (const auto& element : packed.elements()) {

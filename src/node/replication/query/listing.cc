@@ -8,6 +8,7 @@
 #include "commands/arguments.h"
 #include "kv/base/kept_reply.h"
 #include "model/keyspaces/partitions.h"
+#include "model/slot_filter.h"
 #include "node/replication/leaderless/leaderless_reply.h"
 
 namespace kvorum::node {
@@ -59,23 +60,40 @@ Result<void> Listing::start(Session& session, const Command& command) {
   if (auto sure = reads_.fencing.check_doubt(); !sure) {  // since it was routed
     return sure;
   }
-  if (saved_command.empty()) {
-    encode(command, saved_command);
+  auto scan = command;
+  if (command.op != Op::kScan) {
+    const auto& keyspace = *scans_.keyspaces.of(session);
+    const auto slot = slot_filter_of(command);
+    const auto first = slot ? keyspace.partition_of(*slot) : keyspace.first_partition;
+    const auto ordinal = static_cast<std::uint32_t>(keyspace.ordinal(first));
+    walk_ = std::make_unique<Walk>(command, std::vector{first});
+    walk_end_ = slot ? scan_cursor(ordinal + 1) : kListingEnd;
+    scan = walk_->next();
+    scan.number = static_cast<std::int64_t>(scan_cursor(ordinal));
   }
+  encode(scan, scan_);
   conn_ = session.id;
   find_quorum(session);
   return {};
 }
 
+bool Listing::may_advance(const Session& session) const {
+  return is_reading() ? reads_.leaderless.requests().done(read_id_)
+                      : stage_ != Stage::kDone && scans_.queries.settled(session.id);
+}
+
 bool Listing::ready(Session& session) {
-  while (stage_ != Stage::kDone && (is_reading() ? reads_.leaderless.requests().done(read_id_)
-                                                 : scans_.queries.settled(session.id))) {
+  while (may_advance(session)) {
     if (auto advanced = advance(session); !advanced) {
       scans_.queries.take(session.id);
       failure_ = std::move(advanced.error());
       stage_ = Stage::kDone;
     }
     scans_.runtime.continue_at_once();
+    if (stage_ == Stage::kPaused) {
+      scans_.runtime.yield(session.id);
+      break;
+    }
   }
   return stage_ == Stage::kDone;
 }
@@ -84,17 +102,22 @@ Result<void> Listing::advance(Session& session) {
   if (stage_ == Stage::kScan) {
     return merge_scans(session);
   }
+  if (stage_ == Stage::kPaused) {
+    if (end_ < quorum_end_) {
+      return begin_scan(session);
+    }
+    find_quorum(session);
+    return {};
+  }
   auto& requests = reads_.leaderless.requests();
   const auto& reads = requests.request(read_id_);
   Result<void> result;
   if (scans_.keyspaces.of(session) == nullptr) {
     result = tl::unexpected(scans_.keyspaces.missing());
   } else if (stage_ == Stage::kFindQuorum) {
-    result = begin_scan(session, reads);
-    stage_ = Stage::kScan;
+    result = take_quorum(session, reads).and_then([&] { return begin_scan(session); });
   } else {
-    result = remove_deleted(session, reads);
-    stage_ = Stage::kDone;
+    result = remove_deleted(session, reads).and_then([&] { return end_step(); });
   }
   requests.forget(read_id_);
   return result;
@@ -116,7 +139,7 @@ void Listing::read(Session& session, const Command& exists) {
 
 void Listing::find_quorum(Session& session) {
   const auto& keyspace = *scans_.keyspaces.of(session);
-  const auto first = scan_ordinal(decoded(saved_command));
+  const auto first = scan_ordinal(decoded(scan_));
   const auto keys = probe_keys(
       keyspace, first, std::min<std::size_t>(keyspace.partitions - first, kListedPartitions));
   Command exists;
@@ -127,15 +150,14 @@ void Listing::find_quorum(Session& session) {
 }
 
 // A SCAN continues into the next partitions, which counts while the same replicas answer for them.
-Result<void> Listing::begin_scan(Session& session, const CoreRequests::Progress& probes) {
+Result<void> Listing::take_quorum(const Session& session, const CoreRequests::Progress& probes) {
   const auto& keyspace = *scans_.keyspaces.of(session);
-  const auto command = decoded(saved_command);
+  const auto command = decoded(scan_);
   if (const auto failed = failure_of(command, {probes.results.data(), 1})) {
     return tl::unexpected(*failed);
   }
   replicas_ = replicas_that_answered(probes.results.front());
   auto ordinal = scan_ordinal(command);
-  terms_.partition = partitions_of(keyspace)[ordinal];
   for (const auto& probe : probes.results) {
     if (probe.ended != dynamo::Ended::kDone || replicas_that_answered(probe) != replicas_) {
       break;
@@ -143,12 +165,20 @@ Result<void> Listing::begin_scan(Session& session, const CoreRequests::Progress&
     refilling_ = refilling_ || probe.refilling;
     ++ordinal;
   }
-  end_ = ordinal < keyspace.partitions ? scan_cursor(ordinal) : kListingEnd;
+  quorum_end_ = ordinal < keyspace.partitions ? scan_cursor(ordinal) : kListingEnd;
+  return {};
+}
+
+Result<void> Listing::begin_scan(Session& session) {
+  const auto& keyspace = *scans_.keyspaces.of(session);
+  const auto command = decoded(scan_);
+  terms_.partition = partitions_of(keyspace)[scan_ordinal(command)];
+  stage_ = Stage::kScan;
+  end_ = quorum_end_;
   const auto self = scans_.runtime.self();
   for (const auto node : replicas_) {
     if (node != self) {
-      scans_.queries.ask(session.id,
-                         Query{self, node, 0, keyspace.id, {terms_.partition}, saved_command});
+      scans_.queries.ask(session.id, Query{self, node, 0, keyspace.id, {terms_.partition}, scan_});
     }
   }
   check_.set(scans_.runtime.now().mono + kProbeInterval);
@@ -201,10 +231,11 @@ Result<void> Listing::merge_scans(Session& session) {
       exists.args.emplace_back(key.second);
     }
   }
-  stage_ = exists.args.empty() ? Stage::kDone : Stage::kVerify;
-  if (stage_ == Stage::kVerify) {
-    read(session, exists);
+  if (exists.args.empty()) {
+    return end_step();
   }
+  stage_ = Stage::kVerify;
+  read(session, exists);
   return {};
 }
 
@@ -225,7 +256,7 @@ Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView r
 
 // Ends the step before it exceeds COUNT or kVerifiedKeys. Keys with the same cursor stay together.
 void Listing::limit_keys() {
-  const auto wanted = static_cast<std::size_t>(decoded(saved_command).number2);
+  const auto wanted = static_cast<std::size_t>(decoded(scan_).number2);
   std::size_t count = 0;
   std::size_t disputed = 0;
   for (const auto& [key, holders] : keys_) {
@@ -240,7 +271,7 @@ void Listing::limit_keys() {
 
 Result<void> Listing::remove_deleted(const Session& session, const CoreRequests::Progress& reads) {
   if (const auto failed =
-          failure_of(decoded(saved_command), {reads.results.data(), reads.results.size()})) {
+          failure_of(decoded(scan_), {reads.results.data(), reads.results.size()})) {
     return tl::unexpected(*failed);
   }
   const bool merges = scans_.keyspaces.of(session)->conflict == Conflict::kMerge;
@@ -255,6 +286,41 @@ Result<void> Listing::remove_deleted(const Session& session, const CoreRequests:
     key = exists ? std::next(key) : keys_.erase(key);
   }
   return {};
+}
+
+Result<void> Listing::end_step() {
+  stage_ = Stage::kDone;
+  if (walk_ == nullptr) {
+    return {};
+  }
+  end_ = end_ < walk_end_ ? end_ : kListingEnd;
+  reply_step(*walk_);
+  keys_.clear();
+  key_bytes_ = 0;
+  if (scans_.memory.is_too_long(walk_->bytes())) {
+    return tl::unexpected(MemoryBudget::too_long());
+  }
+  if (walk_->done()) {
+    return {};
+  }
+  if (is_overdue_) {
+    return tl::unexpected(too_many_rows());
+  }
+  scan_.clear();
+  encode(walk_->next(), scan_);
+  has_retried_ = false;
+  ++steps_;
+  stage_ = Stage::kPaused;
+  return {};
+}
+
+void Listing::reply_step(ReplyWriter& reply) const {
+  reply.array(2);
+  reply.bulk(std::to_string(end_ == kListingEnd ? 0 : end_));
+  reply.array(keys_.size());
+  for (const auto& [key, holders] : keys_) {
+    reply.bulk(key.second);
+  }
 }
 
 void Listing::reply(Session& session) {
@@ -276,12 +342,7 @@ void Listing::reply(Session& session) {
     receipt.path = Path::kNone;
     reply.error(*failure_);
   } else {
-    reply.array(2);
-    reply.bulk(std::to_string(end_ == kListingEnd ? 0 : end_));
-    reply.array(keys_.size());
-    for (const auto& [key, holders] : keys_) {
-      reply.bulk(key.second);
-    }
+    walk_ != nullptr ? walk_->reply(reply) : reply_step(reply);
   }
   if (terms_.with_receipt) {
     scans_.tokens.reply_receipt(session, reply);
@@ -290,10 +351,16 @@ void Listing::reply(Session& session) {
 
 // The core applies its own timeout to a read.
 std::optional<Error> Listing::cancel(Session& session) {
-  if (stage_ == Stage::kScan) {
-    has_retried_ = true;
-    scans_.queries.give_up(session.id);
+  is_overdue_ = true;
+  if (is_reading()) {
+    return std::nullopt;
   }
+  if (walk_ != nullptr && steps_ > 0) {
+    scans_.queries.take(session.id);
+    return too_many_rows();
+  }
+  has_retried_ = true;
+  scans_.queries.give_up(session.id);
   return std::nullopt;
 }
 

@@ -1,4 +1,5 @@
-// One step of a listing in a leaderless keyspace: a SCAN that honours its consistency level.
+// SCAN, KEYS or DBSIZE at the consistency level of a leaderless keyspace. A SCAN is one step, and
+// the others repeat it to the end:
 //
 // 1. It reads one key in each of the next partitions at that level. The replicas that answer form a
 //    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
@@ -11,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -19,6 +21,8 @@
 #include "node/replication/query/scatter_read.h"
 
 namespace kvorum::node {
+
+inline bool is_listing(Op op) { return op == Op::kScan || op == Op::kKeys || op == Op::kDbSize; }
 
 class Listing final : public DataRequest {
  public:
@@ -29,36 +33,46 @@ class Listing final : public DataRequest {
   bool ready(Session& session) override;
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
-  std::size_t held_bytes() const override { return key_bytes_; }
+  std::size_t held_bytes() const override { return key_bytes_ + (walk_ ? walk_->bytes() : 0); }
   void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
  private:
-  enum class Stage : std::uint8_t { kFindQuorum, kScan, kVerify, kDone };
+  enum class Stage : std::uint8_t { kFindQuorum, kScan, kVerify, kPaused, kDone };
   using Keys = std::map<std::pair<std::uint64_t, Bytes>, std::size_t>;
 
   bool is_reading() const { return stage_ == Stage::kFindQuorum || stage_ == Stage::kVerify; }
+  bool may_advance(const Session& session) const;
   Result<void> advance(Session& session);
   void read(Session& session, const Command& exists);
   void find_quorum(Session& session);
-  Result<void> begin_scan(Session& session, const CoreRequests::Progress& probes);
+  Result<void> take_quorum(const Session& session, const CoreRequests::Progress& probes);
+  Result<void> begin_scan(Session& session);
   void check_replicas();
   Result<void> merge_scans(Session& session);
   Result<void> add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded);
   void limit_keys();
   Result<void> remove_deleted(const Session& session, const CoreRequests::Progress& reads);
+  Result<void> end_step();
+  void reply_step(ReplyWriter& reply) const;
 
   const ScatterRead::Deps& scans_;
   const LeaderlessOperation::Deps& reads_;
   ConnId conn_;
+  std::unique_ptr<Walk> walk_;  // collects the steps of KEYS and DBSIZE
+  std::uint64_t walk_end_ = 0;  // their last cursor
+  std::size_t steps_ = 0;
+  Bytes scan_;  // this step's command, encoded
   Timer check_{scans_.runtime.timers(), [this] { check_replicas(); }};
   Stage stage_ = Stage::kFindQuorum;
   std::uint64_t read_id_ = 0;  // in CoreRequests
   std::vector<NodeId> replicas_;
   bool refilling_ = false;
   bool has_retried_ = false;
-  std::uint64_t end_ = 0;  // the cursor of the next step
-  Keys keys_;              // by cursor and name: how many replicas have it
+  bool is_overdue_ = false;
+  std::uint64_t end_ = 0;         // the cursor of the next step
+  std::uint64_t quorum_end_ = 0;  // `replicas_` are a quorum before this cursor
+  Keys keys_;                     // by cursor and name: how many replicas have it
   std::size_t key_bytes_ = 0;
   std::optional<Error> failure_;
 };

@@ -1,5 +1,5 @@
-// A read that combines the data of several nodes: KEYS, DBSIZE, SCAN, KV.DUMP and KV.DIGEST in
-// leaderless keyspaces, and KV.SEARCH in all.
+// A read that combines the data of several nodes: KV.DUMP and KV.DIGEST in leaderless keyspaces,
+// listings there that need only one replica (listing.h has the others), and KV.SEARCH in all.
 #pragma once
 
 #include <cstdint>

@@ -125,13 +125,13 @@ TEST(Leaderless, AKeyspaceIsKnownEverywhereWhenItsMakerIsTold) {
   }
 }
 
-TEST(Leaderless, ReceiptsOfWhatLooksAtManyRowsTellOfOneReplica) {
+TEST(Leaderless, TheReceiptOfAListingHasItsLevel) {
   TestCluster cluster(3);
   cluster.wait_leader();
   Client client(cluster, 2);
   EXPECT_THAT(
       client.ask("KV.RECEIPT KV.AT all KEYS *"),
-      AllOf(HasSubstr("\"asked\" \"all\" \"met\" \"one\""), HasSubstr("\"coordinator\" 2")));
+      AllOf(HasSubstr("\"asked\" \"all\" \"met\" \"w=3,r=3\""), HasSubstr("\"coordinator\" 2")));
   EXPECT_THAT(client.ask("KV.AT w=4 GET k"), HasSubstr("LEVEL"));
   EXPECT_THAT(client.ask("KV.AT r=4 SET k v"), HasSubstr("LEVEL"));
   cluster.cut(1, 2);

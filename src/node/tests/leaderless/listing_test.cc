@@ -1,7 +1,8 @@
-// KV.LISTING in a leaderless keyspace, while replicas fail.
+// KEYS, SCAN and DBSIZE in a leaderless keyspace, while replicas fail.
 #include <gmock/gmock.h>
 
 #include "base/codec.h"
+#include "kv/commands/row_read.h"
 #include "model/command.h"
 #include "node/tests/test_client.h"
 
@@ -32,6 +33,76 @@ TEST(ListingTest, AReplicaThatFreezesBeforeTheScanIsReplaced) {
   } while (cursor != "0");
   EXPECT_TRUE(frozen);
   EXPECT_THAT(pages, testing::HasSubstr("\"only\""));
+}
+
+TEST(ListingTest, WithoutAQuorumItFailsAsAReadOfOneKeyDoes) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  TestClient writer(cluster, 1);
+  TestClient isolated(cluster, 3);
+  cluster.isolate(3);
+  ASSERT_EQ(writer.ask("KV.AT quorum SET cart milk"), "OK");
+  const auto failure = isolated.ask("KV.AT quorum GET cart");
+  ASSERT_THAT(failure, testing::StartsWith("-"));
+  for (const std::string command : {"KEYS *", "KEYS {a}*", "SCAN 0", "DBSIZE"}) {
+    EXPECT_EQ(isolated.ask("KV.AT quorum " + command), failure) << command;
+  }
+  EXPECT_EQ(writer.ask("KV.AT all DBSIZE"), "-TIMEOUT 2 of 3 answers");
+  EXPECT_EQ(isolated.ask("KV.AT one DBSIZE"), "0");
+  EXPECT_EQ(writer.ask("KV.AT quorum DBSIZE"), "1");
+}
+
+TEST(ListingTest, AStaleReplicaListsWhatItHasMissed) {
+  for (const std::string command : {"KEYS *", "KEYS {new}*", "SCAN 0 COUNT 100", "DBSIZE"}) {
+    TestCluster cluster(3);
+    cluster.wait_leader();
+    cluster.run_for(3s);
+    TestClient writer(cluster, 1);
+    TestClient stale(cluster, 3);
+    ASSERT_EQ(writer.ask("KV.AT all MSET old 1 older 1"), "OK");
+    cluster.isolate(3);
+    ASSERT_EQ(writer.ask("KV.AT quorum SET {new} 1"), "OK");
+    ASSERT_EQ(writer.ask("KV.AT quorum DEL old older"), "2");
+    cluster.heal();
+    EXPECT_EQ(stale.ask("KV.AT quorum " + command), command == "DBSIZE" ? "1"
+                                                    : command.starts_with("KEYS")
+                                                        ? "[\"{new}\"]"
+                                                        : "[\"0\" [\"{new}\"]]");
+  }
+}
+
+TEST(ListingTest, ThePolicyOfAPrefixAppliesToThePatternsThatMayMatchIt) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  TestClient client(cluster, 3);
+  ASSERT_EQ(client.ask("KV.POLICY SET fast cart: quorum"), "OK");
+  cluster.isolate(3);
+  EXPECT_EQ(client.ask("KEYS c*"), "-TIMEOUT 1 of 2 answers");
+  EXPECT_EQ(client.ask("DBSIZE"), "-TIMEOUT 1 of 2 answers");
+  EXPECT_EQ(client.ask("KEYS page:*"), "[]");
+}
+
+TEST(ListingTest, ManyStepsCoverAllPartitionsAtEveryNode) {
+  constexpr int kKeys = kv::kScanRows + 500;
+  TestCluster cluster(4);
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE wide leaderless level=quorum partitions=20"), "OK");
+  TestClient writer(cluster, 1, "wide");
+  std::string pairs;
+  for (int i = 1; i <= kKeys; ++i) {
+    pairs += fmt::format(" {}{} v", i <= 200 ? "" : "{tag}", i);
+    if (i % 200 == 0 || i == kKeys) {
+      ASSERT_EQ(writer.ask("MSET" + std::exchange(pairs, {})), "OK");
+    }
+  }
+  for (std::uint32_t node = 1; node <= 4; ++node) {
+    TestClient client(cluster, node, "wide");
+    EXPECT_EQ(client.ask("DBSIZE"), fmt::format("{}", kKeys));
+    EXPECT_EQ(client.ask("KEYS {tag}4321"), "[\"{tag}4321\"]");
+  }
 }
 
 }  // namespace

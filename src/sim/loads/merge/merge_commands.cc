@@ -31,6 +31,9 @@ MergeAction draw_action(Prng& random, MergeType type, bool may_expire) {
   if (type == MergeType::kString) {
     return percent < 22 ? MergeAction::kSet : MergeAction::kAdd;
   }
+  if (type == MergeType::kSet && may_expire && percent < 40) {
+    return MergeAction::kRenewal;
+  }
   if (type == MergeType::kSet) {
     return percent < 40 ? MergeAction::kRemove : MergeAction::kPut;
   }

@@ -42,13 +42,24 @@ class ExpiryChecker {
     };
     const bool has_set_it =
         write.action == MergeWrite::Action::kRenewal || write.action == MergeWrite::Action::kSet;
-    return has_set_it && shown->deadline && shown->deadline < left->deadline &&
-                   !may_have(observation, index, replaces)
+    return has_set_it && shows_seen_by(observation, write) && shown->deadline &&
+                   shown->deadline < left->deadline && !may_have(observation, index, replaces)
                ? "the latest expiry time wins"
                : nullptr;
   }
 
  private:
+  // Otherwise all that is left may belong to another lifetime.
+  bool shows_seen_by(const Observation& observation, const MergeWrite& write) const {
+    for (std::size_t i = 0; i < key_.writes.size(); ++i) {
+      if (observation.shown[i] && key_.writes[i].ended == Ended::kOk &&
+          write.seen.covers(key_.writes[i].dot)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
   // Whether the observation may reflect such a write, which the one at `index` has not seen.
   bool may_have(const Observation& observation, std::size_t index,
                 const std::function<bool(const MergeWrite&, const ShownExpiry&)>& is_such) const {

@@ -71,7 +71,7 @@ struct ShownExpiry {
   std::optional<WallMs> deadline;
   HybridTime written;  // the timestamp of the record's last write
   Dot last;            // that write, if the record still has its entry
-  // Of a key that is always a string: when each write that a reader may see ends.
+  // Of a key that is always a string, or a set: when each write that a reader may see ends.
   std::map<std::size_t, dynamo::EndTime> ends = {};
 };
 

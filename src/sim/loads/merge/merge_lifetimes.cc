@@ -8,7 +8,7 @@
 namespace kvorum::sim {
 namespace {
 
-// Checks one observation of a string.
+// Checks one observation of a string or set.
 class LifetimeChecker {
  public:
   LifetimeChecker(const MergeHistory& key, const std::vector<std::optional<ShownExpiry>>& left_by,
@@ -22,6 +22,10 @@ class LifetimeChecker {
     }
     const auto known = known_of(key_.writes[index]);
     const auto renewals = reflected(MergeWrite::Action::kRenewal);
+    if (key_.writes[index].action == MergeWrite::Action::kPut) {
+      return renewals && end > end_of_member(index, *renewals) ? "a member ends with its lifetime"
+                                                               : nullptr;
+    }
     if (key_.writes[index].action == MergeWrite::Action::kAdd) {
       return renewals && end > end_of_increment(known, *renewals)
                  ? "an increment ends with its lifetime"
@@ -94,6 +98,20 @@ class LifetimeChecker {
       return renewal.stamp.wall() >= value.stamp.wall() && !end.has_passed(renewal.stamp.wall());
     };
     return std::ranges::any_of(renewals, is_timely) ? latest_of(end, renewals) : end;
+  }
+
+  // A member that has created its set begins a lifetime, so all renewals of that have seen it.
+  dynamo::EndTime end_of_member(std::size_t index, const std::vector<Known>& renewals) const {
+    const MergeWrite& member = key_.writes[index];
+    bool is_renewed = false;
+    dynamo::EndTime end{0};
+    for (const Known& renewal : renewals) {
+      is_renewed = is_renewed || (renewal.write->is_binding() &&
+                                  observation_.context.covers(renewal.write->dot) &&
+                                  left_by(*renewal.write).value().ends.contains(index));
+      end = renewal.write->may_have_seen(member) ? std::max(end, renewal.end) : end;
+    }
+    return is_renewed && left_by(member).value().ends.size() == 1 ? end : dynamo::EndTime();
   }
 
   // An increment shares its total with the later ones of its replica.

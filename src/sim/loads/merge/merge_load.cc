@@ -150,7 +150,7 @@ const MergeLoad::Slot& MergeLoad::slot_for(Client& client, const Keyspace& keysp
     key.fsync = keyspace.flush_ms == 0;
     at->second.may_expire = draw_key_kind(random, key);
     if (options_.merge_ttls != 0) {
-      key.type = dynamo::ValueType::kString;
+      key.type = options_.merge_ttls == 1 ? dynamo::ValueType::kString : dynamo::ValueType::kSet;
       at->second.may_expire = true;
     }
   }
@@ -204,7 +204,8 @@ void MergeLoad::send(Client& client, const Slot& slot) {
     }
   } else {
     request.type = draw_type(client.random, key);
-    args = read_command(key, request.type);
+    request.is_listing = options_.merge_listings != 0 && client.random.chance(1, 2);
+    args = request.is_listing ? Caller::Args{"KEYS", key.name} : read_command(key, request.type);
   }
   args.insert(args.begin(), {"KV.RECEIPT", "KV.AT", request.level});
   caller_.send(client.conn, args, timeout(), [this, &client, request](const auto& reply) {
@@ -266,7 +267,7 @@ void MergeLoad::on_reply(Client& client, const Request& request, const wire::Rep
     on_error(client, request, answer);
   } else if (request.write) {
     on_written(client, request, answer, receipt);
-  } else {
+  } else if (!request.is_listing || answer.elements.empty()) {  // a listed key shows no write
     on_read(client, request, answer, wire::field_of(receipt, "refilling").text == "yes");
   }
 }

@@ -70,6 +70,7 @@ class MergeLoad final : public Load {
     std::size_t key = 0;
     std::optional<std::size_t> write;
     dynamo::ValueType type = dynamo::ValueType::kNone;  // of a read
+    bool is_listing = false;
     std::string level;
     std::size_t count = 1;  // W or R
     Share share = Share::kCount;

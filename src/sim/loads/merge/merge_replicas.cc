@@ -27,15 +27,33 @@ std::string values_text(const ElementValues& values) {
   return text;
 }
 
-// Reads the string just before each of its deadlines, and after the last.
+// Empty if a member is older than lifetimes.
+ElementValues values_at(const dynamo::MergeRecord& record, const MergeHistory& key, WallMs now) {
+  if (key.type == dynamo::ValueType::kString) {
+    const auto string = record.find({}, now).value_or(dynamo::ElementValue());
+    const double number = (string.base ? number_of(key.type, *string.base) : 0) +
+                          (string.sum ? string.sum->to_double() : 0);
+    return {{{key.type, ""}, number}};
+  }
+  ElementValues members;
+  bool has_lifetimes = true;
+  record.read_at(now);
+  record.each_entries([&](dynamo::ValueType, ByteView name, const dynamo::Entries& entries) {
+    has_lifetimes = has_lifetimes && entries.front().lifetime.id != 0;
+    if (record.find(name)) {
+      members[{key.type, std::string(name)}] = 1;
+    }
+  });
+  record.read_at({});
+  return has_lifetimes ? members : ElementValues();
+}
+
+// Reads the string or set just before each of its deadlines, and after the last.
 std::map<std::size_t, dynamo::EndTime> ends_shown_by(const dynamo::MergeRecord& record,
                                                      const MergeHistory& key) {
   std::map<std::size_t, dynamo::EndTime> ends;
   const auto read = [&](WallMs now, std::optional<WallMs> deadline) {
-    const auto string = record.find({}, now).value_or(dynamo::ElementValue());
-    const double number = (string.base ? number_of(key.type, *string.base) : 0) +
-                          (string.sum ? string.sum->to_double() : 0);
-    const auto shown = key.writes_in({{{key.type, ""}, number}}).value_or(WriteSet());
+    const auto shown = key.writes_in(values_at(record, key, now)).value_or(WriteSet());
     for (std::size_t write = 0; write < key.writes.size(); ++write) {
       if (shown[write]) {
         ends[write] = dynamo::EndTime::at(deadline);
@@ -54,7 +72,7 @@ std::map<std::size_t, dynamo::EndTime> ends_shown_by(const dynamo::MergeRecord& 
 ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record, const MergeHistory& key) {
   ShownExpiry shown{
       record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp(), {}};
-  if (key.type == dynamo::ValueType::kString) {
+  if (key.type == dynamo::ValueType::kString || key.type == dynamo::ValueType::kSet) {
     shown.ends = ends_shown_by(record, key);
   }
   if (record.stamp() != HybridTime::at(record.stamp().wall())) {
@@ -275,6 +293,7 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
   }
   dynamo::MergeRecord scratch;
   const auto& record = table.record(key.name, scratch);
+  record.read_at({});
   const auto values = values_of(record, index);
   check_entries(node, key, record);
   copy.shown = key.writes_in(values);
