@@ -136,7 +136,7 @@ void Core::tick(Now now) {
 }
 void Core::begin_stop() { impl_->self.stopping = true; }
 bool Core::has_requests() const {
-  return impl_->writes.open() + impl_->reads.open() + impl_->queries.open() > 0 ||
+  return !impl_->writes.is_idle() || impl_->reads.open() + impl_->queries.open() > 0 ||
          !impl_->self.results.empty();
 }
 void Core::flush() {

@@ -1,6 +1,7 @@
 // Which log has a write when it is acknowledged, and what an orderly stop does to requests.
 #include <gtest/gtest.h>
 
+#include "dynamo/limits.h"
 #include "dynamo/test_cluster.h"
 
 namespace kvorum::dynamo::test::durability_test {
@@ -43,6 +44,25 @@ TEST_F(Logging, AWriteWaitsForItsCoordinatorsLogAndSurvivesTheProcess) {
   kill(1);
   cluster_.start(1);
   EXPECT_EQ(cluster_.at(1, "k"), "v");
+}
+
+// As with a long MSET, or a pipeline of shorter ones.
+TEST_F(Logging, WritesThatWaitOnlyForTheLogDoNotOverloadTheNode) {
+  cluster_.isolate(1);
+  pause_disks();
+  for (std::size_t i = 0; i < kRequests; ++i) {
+    WriteRequest request;
+    request.partition = kPartition;
+    request.ticket = kRequests + i;
+    request.key = "many";
+    cluster_.core(1).write(std::move(request), cluster_.now(1));
+  }
+  EXPECT_TRUE(cluster_.core(1).has_requests());
+  const auto ticket = cluster_.put(1, "k", "v");
+  EXPECT_TRUE(cluster_.core(1).has_requests());
+  EXPECT_TRUE(is_done(1, cluster_.get(1, "many", 1)));
+  finish_disk(1);
+  EXPECT_TRUE(is_done(1, ticket));
 }
 
 TEST_F(Logging, AnotherReplicaCountsOnceItsLogHasTheWrite) {

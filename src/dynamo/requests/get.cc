@@ -134,7 +134,7 @@ void Reads::read(const ReadRequest& request) {
   }
   // Such a read is forwarded only once, and overtakes no write of this node.
   const auto needs_other_disk = [&] {
-    return self_.disk_state >= DiskState::kFull && !request.asker && writes_.open() == 0 &&
+    return self_.disk_state >= DiskState::kFull && !request.asker && writes_.is_idle() &&
            avoids_disk(*partition, request);
   };
   if (partition->merges() && (!partition->is_readable_here() || needs_other_disk())) {

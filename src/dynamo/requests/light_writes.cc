@@ -32,7 +32,6 @@ bool Writes::write_light(const WriteRequest& request) {
   result.coordinator = self_.id.node;
   new_lights_.partitions.push_back(request.partition);
   new_lights_.keys.add(request.key);
-  ++light_count_;
   self_.frontiers.unconfirmed().require(request.partition, result.dot.counter);
   spread(*partition, request, patch_, 0);
   partition->write_now();
@@ -62,7 +61,6 @@ bool Writes::finish_lights(std::uint64_t id) {
     return false;
   }
   auto& results = done.mapped().results;
-  light_count_ -= results.size();
   if (self_.results.empty()) {
     self_.results.swap(results);
   } else {
@@ -77,7 +75,6 @@ void Writes::grow_lights(std::uint64_t id) {
     return;
   }
   Lights& lights = slow.mapped();
-  light_count_ -= lights.results.size();
   std::size_t position = 0;
   for (const ByteView key : lights.keys) {
     auto write = std::make_unique<Write>();

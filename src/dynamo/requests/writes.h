@@ -56,9 +56,9 @@ class Writes {
   // A write's read of other replicas has ended, or the partition has moved away during it.
   void go_on(std::unique_ptr<Write> write, std::optional<Error> failure = std::nullopt);
 
-  std::size_t open() const {
-    return writes_.size() + waiting_.size() + order_.waiting() + light_count_;
-  }
+  // Without light writes: one iteration can have more than kRequests, and they wait for no node.
+  std::size_t open() const { return writes_.size() + waiting_.size() + order_.waiting(); }
+  bool is_idle() const { return open() == 0 && lights_.empty() && new_lights_.results.empty(); }
   bool has(std::uint64_t id) const { return writes_.contains(id) || lights_.contains(id); }
   bool wait() const { return !waiting_.empty(); }  // for bounds, the clock, or a row's values
   // Whether a write with this deadline or an earlier one waits here, or for its coordinator.
@@ -131,7 +131,6 @@ class Writes {
   std::size_t deferred_bytes_ = 0;
   Lights new_lights_;  // of this iteration
   std::map<std::uint64_t, Lights> lights_;
-  std::size_t light_count_ = 0;
   Bytes patch_;  // scratch
 };
 
