@@ -197,10 +197,29 @@ TEST(SessionToken, RoundTripsAndRefusesNonsense) {
        {"", "kv1-", "kv1-1-2", "kv1-1-2-3-4", "kv1-1-2-x", "kv2-1-2-3", "kv1-1-1ffffffff-3"}) {
     EXPECT_FALSE(parse_token(text)) << text;
   }
-  const auto whole = to_string(token);
-  EXPECT_FALSE(parse_token(whole + "7"));
-  EXPECT_FALSE(parse_token(whole.substr(0, whole.size() - 1)));
-  EXPECT_TRUE(parse_token("kv1-1-2-4d")) << "as 0.8.0 writes it";
+  EXPECT_TRUE(parse_token("kv1-0000000000abcdef-3-4d")) << "as 0.8.0 writes it";
+}
+
+TEST(SessionToken, NoSlipOfOneDigitGivesAnotherPositionInTheCluster) {
+  for (std::uint64_t index = 0; index < 3000; index += 37) {
+    const SessionToken token{ClusterId(0xabcdef), PartitionId(0x13), Index(index)};
+    const auto whole = to_string(token);
+    ASSERT_TRUE(parse_token(whole));
+    std::vector<std::string> damaged;
+    for (std::size_t at = 0; at <= whole.size(); ++at) {
+      damaged.push_back(std::string(whole).erase(at, 1));
+      for (const char digit : std::string_view("0123456789abcdef")) {
+        damaged.push_back(std::string(whole).insert(at, 1, digit));
+        damaged.push_back(std::string(whole).replace(at, 1, 1, digit));
+      }
+    }
+    for (const auto& text : damaged) {
+      const auto parsed = parse_token(text);
+      ASSERT_TRUE(!parsed || parsed->cluster != token.cluster ||
+                  (parsed->partition == token.partition && parsed->index == token.index))
+          << whole << " as " << text;
+    }
+  }
 }
 
 TEST(Keyspaces, TheTableRoundTripsAndSlotsSpreadOverThePartitions) {

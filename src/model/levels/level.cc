@@ -156,11 +156,8 @@ const char* to_string(LevelSource source) {
   return kNames.at(static_cast<std::size_t>(source));
 }
 
-// The index is padded, so that a token with a digit too many or too few is refused, and no read
-// waits for an index that never comes.
-constexpr std::size_t kTokenIndexDigits = 16;
-
-Result<SessionToken> parse_token(ByteView text) {
+Result<SessionToken> parse_token(ByteView whole) {
+  auto text = whole;
   std::array<std::uint64_t, 3> parts{};
   if (!text.starts_with("kv1-")) {
     return fail(ErrorCode::kToken, "invalid session token");
@@ -171,20 +168,31 @@ Result<SessionToken> parse_token(ByteView text) {
     const auto value = dash == ByteView::npos
                            ? std::nullopt
                            : parse_number<std::uint64_t>(text.substr(0, dash), 16);
-    const bool has_wrong_width =
-        i == 2 && text.starts_with('0') && text.size() != kTokenIndexDigits && text.size() > 1;
-    if (!value || (i == 1 && *value > 0xffffffff) || has_wrong_width) {
+    if (!value || (i == 1 && *value > 0xffffffff)) {
       return fail(ErrorCode::kToken, "invalid session token");
     }
     parts[i] = *value;
     text.remove_prefix(i + 1 < parts.size() ? dash + 1 : dash);
   }
-  return SessionToken{ClusterId(parts[0]), PartitionId(static_cast<std::uint32_t>(parts[1])),
-                      Index(parts[2])};
+  const SessionToken token{ClusterId(parts[0]), PartitionId(static_cast<std::uint32_t>(parts[1])),
+                           Index(parts[2])};
+  const bool has_check = whole.find('-', 4) > 4 + 16;  // nodes of cluster version 20 add none
+  if (has_check && to_string(token) != whole) {
+    return fail(ErrorCode::kToken, "the session token is modified or incomplete");
+  }
+  return token;
 }
 
+// The check digit is written as that many leading zeros, so that nodes of cluster version 20 can
+// read the token. It changes whenever one digit of the position is changed, added or dropped.
 std::string to_string(const SessionToken& token) {
-  return fmt::format(FMT_COMPILE("kv1-{:016x}-{:x}-{:016x}"), token.cluster.value(),
+  std::size_t sum = 0;
+  for (auto rest : {std::uint64_t{token.partition.value()}, token.index.value()}) {
+    do {
+      sum += rest % 16 + 1;
+    } while ((rest /= 16) != 0);
+  }
+  return fmt::format(FMT_COMPILE("kv1-{:0{}x}-{:x}-{:x}"), token.cluster.value(), 17 + sum % 17,
                      token.partition.value(), token.index.value());
 }
 
