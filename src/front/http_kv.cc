@@ -63,6 +63,11 @@ struct Conditions {
   Tags none_match;
 };
 
+struct ExpiryRead {
+  Level met;
+  std::int64_t deadline = 0;
+};
+
 class KvExchange final : public Exchange {
  public:
   KvExchange(Ask ask, Method method, Words command, Conditions conditions, ClusterId cluster)
@@ -81,8 +86,8 @@ class KvExchange final : public Exchange {
   bool one_step() const override { return !ttl_key_; }
 
   Step answered(std::vector<ReplyTree::Taken> replies) override {
-    if (std::exchange(ttl_key_, std::nullopt)) {
-      return write_with_ttl(replies.front());
+    if (ttl_key_) {
+      return first_read_ ? on_quorum_expiry(replies) : on_expiry(replies.front());
     }
     auto& [reply, error] = replies.front();
     auto response =
@@ -119,18 +124,43 @@ class KvExchange final : public Exchange {
     return out;
   }
 
-  // Leaderless keyspaces without conflict=merge lack KEEPTTL, so they get the expiry time that was
-  // just read. The others need no permission to read it.
-  Step write_with_ttl(const ReplyTree::Taken& expiry) {
+  // Ordered keyspaces need no permission to read the expiry time. In a leaderless one, the replica
+  // that has answered may lag, so a quorum is read too. A session's next read then reflects both.
+  Step on_expiry(const ReplyTree::Taken& expiry) {
     if (expiry.error && expiry.error->code != ErrorCode::kNoPerm) {
       return error_response(*expiry.error);
     }
-    const auto read = std::exchange(receipt_, std::nullopt);
-    if (expiry.error || !read || !read->leaderless || read->merges) {
-      command_.emplace_back("KEEPTTL");
-    } else if (const auto deadline = expiry.reply.elements.front().integer; deadline > 0) {
-      command_.insert(command_.end(), {"PXAT", std::to_string(deadline)});
+    if (expiry.error || !receipt_ || !receipt_->leaderless) {
+      return write_with({"KEEPTTL"});
     }
+    first_read_ = {receipt_->met, expiry.reply.elements.front().integer};
+    std::vector<Words> reads{{"KV.RECEIPT", "KV.AT", "quorum", "PEXPIRETIME", *ttl_key_}};
+    if (first_read_->met.kind != LevelKind::kQuorum) {
+      reads.push_back({"KV.RECEIPT", "KV.AT", "session", "PEXPIRETIME", *ttl_key_});
+    }
+    return reads;
+  }
+
+  // Without conflict=merge there is no KEEPTTL, so the write gets the expiry time that was read.
+  Step on_quorum_expiry(const std::vector<ReplyTree::Taken>& replies) {
+    for (const auto& one : replies) {
+      if (one.error) {
+        return error_response(*one.error);
+      }
+    }
+    if (receipt_->merges) {
+      return write_with({"KEEPTTL"});
+    }
+    const auto deadline = first_read_->met.r > receipt_->met.r && replies.size() == 1
+                              ? first_read_->deadline
+                              : replies.back().reply.elements.front().integer;
+    return write_with(deadline > 0 ? Words{"PXAT", std::to_string(deadline)} : Words());
+  }
+
+  Step write_with(const Words& expiry) {
+    ttl_key_.reset();
+    receipt_.reset();
+    command_.insert(command_.end(), expiry.begin(), expiry.end());
     return with_receipt(std::move(command_));
   }
 
@@ -202,7 +232,8 @@ class KvExchange final : public Exchange {
   Method method_;
   Words command_;
   Conditions conditions_;
-  std::optional<Bytes> ttl_key_;  // until its expiry time has been read
+  std::optional<Bytes> ttl_key_;          // until its expiry time has been read
+  std::optional<ExpiryRead> first_read_;  // at the request's level
   ClusterId cluster_;
   std::optional<Receipt> receipt_;
   Marks marks_;

@@ -359,6 +359,32 @@ class Leaderless(HttpTest):
         self.assertEqual(self.ask(3, "GET", "/v1/kv/k?keyspace=both&r=2").body, b"merged")
 
 
+class KeepTtl(HttpTest):
+    def test_a_lagging_replica_keeps_the_ttl_or_fails(self):
+        names = ("lww", "siblings", "merge")
+        client = self.enterContext(self.cluster.connect(1))
+        for name in names:
+            self.cluster.ask(1, "KV.KEYSPACE", "CREATE", name, "leaderless", f"conflict={name}")
+            path = f"/v1/kv/warm?keyspace={name}&level=all"
+            wait_for(lambda: self.ask(3, "PUT", path, b"v").status == 204, "the keyspace")
+        for other in (1, 2):
+            self.cluster.ask(1, "KV.FAULT", "DELAY", other, 3, "500ms", "ONEWAY")
+        keys = [(name, level) for name in names for level in ("eventual", "session")]
+        for name, level in keys:
+            client.ask("SELECT", name)
+            client.ask("KV.AT", "quorum", "SET", level, "old", "PXAT", 1 << 45)
+            path = f"/v1/kv/{level}?keyspace={name}&level={level}&keep_ttl=true"
+            self.assertEqual(self.ask(3, "PUT", path, b"new").status, 204, path)
+        for name, level in keys:
+            client.ask("SELECT", name)
+            stored = [client.ask("KV.AT", "all", word, level) for word in ("GET", "PEXPIRETIME")]
+            self.assertEqual(stored, ["new", 1 << 45], (name, level))
+        self.cluster.ask(3, "KV.FAULT", "CUT", 3, "*")
+        path = "/v1/kv/eventual?keyspace=lww&keep_ttl=true"
+        self.assertIn(self.ask(3, "PUT", path, b"alone").status, (503, 504))
+        self.assertEqual(self.ask(3, "GET", "/v1/kv/eventual?keyspace=lww").body, b"new")
+
+
 class Cross(HttpTest):
     extra = ("--http-origin", "http://good.example")
 
