@@ -6,7 +6,7 @@
 KVORUM is the program of the `mutants` build. The search begins in the corner case that a bug's row
 names, and continues with the default seeds. Exit 0: each one was caught within N seeds, by a seed
 that finds nothing while all of them sleep. "audit:NAME" is a bug that the audit must catch.
-A bug whose row says "raft-test" must fail a scripted test of that build's raft_test instead.
+A bug whose row says "raft-test" or "dynamo-test" must fail a scripted test of that build instead.
 """
 import argparse
 import functools
@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
-RAFT_TESTS = "Asker*:Offer*:Grant*"  # the suites for the rows that say "raft-test"
+SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*"}  # their suites
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {
     "audit:read-without-quorum": "corner=frozen-leader",
@@ -67,10 +67,11 @@ def run_without_mutant(program, seed, out, settings):
     return run(program, None, seed, out, settings)
 
 
-def failed_raft_test(program, mutant):
+def failed_scripted_test(program, corner, mutant):
     """The name of the first scripted test that fails, or None."""
-    command = [os.path.join(os.path.dirname(program), "..", "raft", "raft_test"),
-               "--gtest_filter=" + RAFT_TESTS, "--gtest_fail_fast"]
+    folder = corner.removesuffix("-test")
+    command = [os.path.join(os.path.dirname(program), "..", folder, folder + "_test"),
+               "--gtest_filter=" + SCRIPTED[corner], "--gtest_fail_fast"]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=300,
                           env=os.environ | ({"KVORUM_MUTANT": mutant} if mutant else {}))
     started = re.findall(r"^\[ RUN +\] (\S+)", done.stdout, re.M)
@@ -98,10 +99,10 @@ def runs_for(name, corner, seeds):
 def look(program, name, corner, seeds, out):
     """(where, seed, how, the reason in words) of the first run that notices, and finds nothing
     without the mutant."""
-    if corner == "raft-test":
-        if failed := failed_raft_test(program, None):
+    if corner in SCRIPTED:
+        if failed := failed_scripted_test(program, corner, None):
             sys.exit("%s fails without any planted bug" % failed)
-        failed = failed_raft_test(program, name)
+        failed = failed_scripted_test(program, corner, name)
         return failed and (corner, "-", "test", failed)
     mutant = name.removeprefix("audit:")
     for where, settings, seed in runs_for(name, corner, seeds):

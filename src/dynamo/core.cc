@@ -44,6 +44,10 @@ bool Core::load_cut(const CutWrite& cut) { return impl_->load_cut(cut); }
 void Core::load_frontier(const StoredFrontier& stored) { impl_->self.frontiers.load(stored); }
 void Core::attend(bool ever) { impl_->attend(ever); }
 void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
+
+void Core::set_registered(std::vector<ReplicaId> replicas) {
+  impl_->self.registered = std::move(replicas);
+}
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }

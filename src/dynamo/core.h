@@ -151,7 +151,7 @@ struct PartitionConfig {
   std::uint64_t complete = 0;
   std::vector<NodeId> others = {};
   std::vector<NodeId> skipped = {};
-  std::vector<NodeId> lost = {};
+  std::vector<NodeId> former = {};
   Reconciliation reconciliation = {};
 };
 
@@ -318,8 +318,11 @@ class Core {
   // From now on this node is there when a partition or a generation begins, so that none of its
   // rows can have been lost here before. `ever`: so it was with those that it has.
   void attend(bool ever);
-  // These nodes have left the cluster, and all their writes have moved. Sessions forget them.
+  // These nodes have left the cluster, and their surviving writes have moved. Tokens gain no entry
+  // for them.
   void retire(std::vector<NodeId> nodes);
+  // The replica that each member has registered last, unless it was fenced or removed by force.
+  void set_registered(std::vector<ReplicaId> replicas);
   // What the disk held, before the first input; an empty value: the row is gone. False: malformed.
   // `on_disk`, `cold`: table.h. A value from the log may be a patch (merge/patch.h), and the row of
   // its key must then not be cold.

@@ -10,11 +10,8 @@
 namespace kvorum::dynamo {
 namespace {
 
-void record_lost_nodes(Self& self, Partition& partition, const std::vector<NodeId>& lost) {
-  for (const NodeId node : lost) {
-    if (!has_node(self.lost, node)) {
-      self.lost.push_back(node);
-    }
+void keep_former_covers(const Self& self, Partition& partition, const std::vector<NodeId>& former) {
+  for (const NodeId node : former) {
     const auto incarnation = self.peers.incarnation(node);
     if (incarnation && partition.mine && partition.has_replica(node)) {
       partition.cover.keep({node, *incarnation});  // its chain ends with the move
@@ -29,7 +26,7 @@ Core::Impl::Impl(const Options& options, const Bounds& bounds, Now now)
 
 void Core::Impl::configure(const PartitionConfig& config) {
   const auto [partition, added] = partitions.add(config.id);
-  record_lost_nodes(self, *partition, config.lost);
+  keep_former_covers(self, *partition, config.former);
   const auto before = std::exchange(partition->config, config);
   const auto owners = std::exchange(partition->owners, Owners(config));
   const bool was_mine = partition->mine;

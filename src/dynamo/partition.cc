@@ -262,15 +262,15 @@ bool Partition::is_fenced(ReplicaId replica) const {
 // Whether the cut needs this node's word. One that we have not met since our start is fenced if any
 // incarnation of it is: group 0 takes that back when another one is registered.
 bool Partition::waits_for(NodeId node) const {
-  if (has_lost(node) || (has_node(config.skipped, node) && !self->peers.is_up(node))) {
+  const auto is_its = [node](const ReplicaId& replica) { return replica.node == node; };
+  if ((has_left(node) && std::ranges::none_of(self->registered, is_its)) ||
+      (has_node(config.skipped, node) && !self->peers.is_up(node))) {
     return false;
   }
   if (const auto incarnation = self->peers.incarnation(node)) {
     return !is_fenced({node, *incarnation});
   }
-  const auto& fenced = config.fenced;
-  return std::none_of(fenced.begin(), fenced.end(),
-                      [&](const ReplicaId& replica) { return replica.node == node; });
+  return std::ranges::none_of(config.fenced, is_its);
 }
 
 std::uint64_t Partition::witnesses(NodeId origin) const {

@@ -46,8 +46,8 @@ struct Partition {
   void reset();  // its rows are dropped
 
   bool has_replica(NodeId node) const;
-  // Whether the partition has moved away from that node without copying its last writes.
-  bool has_lost(NodeId node) const { return has_node(config.lost, node) && !has_replica(node); }
+  // Whether the partition has moved away from that node.
+  bool has_left(NodeId node) const { return has_node(config.former, node) && !has_replica(node); }
   std::size_t count_up(const Owners::Set& nodes) const;
   bool is_fenced(ReplicaId replica) const;
   bool waits_for(NodeId node) const;

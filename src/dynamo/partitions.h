@@ -66,7 +66,6 @@ class Partitions {
   };
 
   void count_actors(const Partition& partition, int sign);
-  void add_to_token(const Row& row, bool causal, WallMs now, Token& token) const;
   bool is_everywhere(const Context::Seen& seen) const;
 
   Self& self_;

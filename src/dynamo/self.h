@@ -85,13 +85,13 @@ struct Self {
   ConflictList ledger{options};
   std::deque<Table> discarded;
   Stats stats;
-  PartitionId last_written;       // Core::last_written()
-  std::vector<NodeId> retired;    // Core::retire()
-  std::vector<NodeId> lost;       // in PartitionConfig::lost of any partition
-  std::vector<ReplicaId> closed;  // Partitions::note_closed()
-  std::size_t table_bytes = 0;    // the memory of all partitions' tables
-  std::size_t parked_bytes = 0;   // the sum of FetchQueue::parked_bytes()
-  Row long_row;                   // scratch of all tables, until the end of the iteration
+  PartitionId last_written;           // Core::last_written()
+  std::vector<NodeId> retired;        // Core::retire()
+  std::vector<ReplicaId> registered;  // Core::set_registered()
+  std::vector<ReplicaId> closed;      // Partitions::note_closed()
+  std::size_t table_bytes = 0;        // the memory of all partitions' tables
+  std::size_t parked_bytes = 0;       // the sum of FetchQueue::parked_bytes()
+  Row long_row;                       // scratch of all tables, until the end of the iteration
   ClockSource clock_source = ClockSource::kLeader;
   DiskState disk_state = DiskState::kWorking;
   bool stopping = false;  // Core::begin_stop()

@@ -78,6 +78,7 @@ PartitionConfig Cluster::config_of(unsigned partition) const {
   config.id = PartitionId(partition);
   if (const auto at = placed_.find(partition); at != placed_.end()) {
     config.replicas = std::vector<NodeId>(at->second.begin(), at->second.end());
+    config.others = config.others.empty() ? config.others : config.replicas;
   }
   return config;
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/parse.h"
+#include "base/test_mutant.h"
 
 namespace kvorum::raft::test {
 

@@ -10,6 +10,7 @@
 //    it, if a round has shown that. Whatever is lost, wherever, breaks the chain by itself: a row
 //    that could not be sent takes a number, too.
 //  - The maker's frontier, if it lists no later write in the partition (frontier.h).
+//  - Of an intact replica that the partition has left: all (move.cc).
 //
 // Hints and what repairs a key say nothing: they bring single rows.
 #include "dynamo/convergence/cover.h"
@@ -26,13 +27,18 @@ std::uint64_t Cover::of(ReplicaId replica) const {
     return partition_->self->clock.counter();
   }
   const auto shown = proven_.of(replica);
-  const Chain* chain = partition_->move.follows_chains() && !partition_->has_lost(replica.node)
+  const bool has_left = partition_->has_left(replica.node);
+  const Chain* chain = partition_->move.follows_chains() && !has_left
                            ? partition_->self->peers.chain(replica)
                            : nullptr;
   const auto covered = chain != nullptr && chain->last != 0 && shown >= chain->from
                            ? std::max(shown, chain->upto)
                            : shown;
   const Frontier* frontier = partition_->self->frontiers.find(replica);
+  if (frontier != nullptr && has_left && !partition_->lacks_moved() &&
+      partition_->move.is_intact(replica)) {
+    return std::max(covered, frontier->counter);
+  }
   return frontier == nullptr
              ? covered
              : frontier->extend(partition_->config.id, partition_->config.generation, covered);
@@ -41,8 +47,9 @@ std::uint64_t Cover::of(ReplicaId replica) const {
 void Cover::load(const CutWrite& saved) {
   // Of a former owner, `known` includes single records (MoveProgress::add_foreign()).
   Context known = saved.known;
-  known.leave_out(
-      [this](const Context::Seen& seen) { return partition_->has_lost(seen.replica.node); });
+  known.leave_out([this](const Context::Seen& seen) {
+    return has_node(partition_->config.former, seen.replica.node);
+  });
   add_all(known, proven_);
   add(saved.cover);
 }
@@ -52,25 +59,27 @@ Context Cover::all() const {
   if (partition_->move.claims_own()) {
     all.add({partition_->self->id, partition_->self->clock.counter()});
   }
-  for (const auto& [node, pair] : partition_->pairs) {
+  const auto add_current = [&](NodeId node) {
     if (const auto incarnation = partition_->self->peers.incarnation(node)) {
       const ReplicaId replica{node, *incarnation};
       if (const auto counter = of(replica); counter != 0) {
         all.add({replica, counter});
       }
     }
+  };
+  for (const auto& [node, pair] : partition_->pairs) {
+    add_current(node);
   }
+  std::ranges::for_each(partition_->config.former, add_current);
   partition_->self->frontiers.extend(partition_->config, all);
   return all;
 }
 
-// Of other nodes than the partition's replicas a session has seen other partitions, or what has
-// moved here, unless they were lost (move.cc).
 bool Cover::includes(const Context& since) const {
   return !partition_->lacks_moved() &&
          std::all_of(since.seen().begin(), since.seen().end(), [&](const Context::Seen& wanted) {
            return of(wanted.replica) >= wanted.counter || KVORUM_MUTANT(kForgetSession) ||
-                  !partition_->move.needs_cover(wanted.replica.node, partition_->move.copied());
+                  !partition_->move.needs_cover(wanted.replica, partition_->move.copied());
          });
 }
 
@@ -109,7 +118,7 @@ void Outbox::skip_rows(NodeId to) { receivers_[to].rows = self_.clock.counter();
 // Every partition keeps what the origin's chain and frontier have shown so far.
 void Partitions::keep_covers(ReplicaId origin) {
   for (auto& [id, partition] : *this) {
-    if (partition.mine && partition.has_replica(origin.node)) {
+    if (partition.mine && (partition.has_replica(origin.node) || partition.has_left(origin.node))) {
       partition.cover.keep(origin);
     }
   }

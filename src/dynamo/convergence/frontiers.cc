@@ -59,7 +59,7 @@ const Frontier* Frontiers::find(ReplicaId origin) const {
 void Frontiers::extend(const PartitionConfig& config, Context& cover) const {
   for (const auto& [origin, known] : known_) {
     if (has_node(config.replicas, origin.node) || has_node(config.others, origin.node) ||
-        has_node(config.lost, origin.node)) {
+        has_node(config.former, origin.node)) {
       extend_cover(known.stored.frontier, config, cover);
     }
   }

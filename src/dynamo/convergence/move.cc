@@ -4,12 +4,14 @@
 // every other holder, or with one that had copied it. A phase ends when all holders have that on
 // disk, and Placement::complete names the last one that ended so.
 //
-// A replica that has copied that one has every version that former owners made here. So it needs no
-// cover of them for a session, and can tell the stable cut that it has seen whatever a context
-// names of them. One that has not, because it is new or lost its disk, is refilling.
+// A replica that has copied that one has every surviving version that former owners made here. So
+// it can tell the stable cut that it has seen whatever a context names of them. One that has not,
+// because it is new or lost its disk, is refilling.
 //
-// A node that was removed while it was down is the exception, because its last writes may be lost.
-// Sessions still need a cover of them, which rounds pass on to each new replica.
+// A move cannot copy what a former owner had lost, so sessions still need a cover of its writes,
+// which rounds pass on to each new replica. Only an *intact* replica needs none: the one that is
+// registered for its node, and that we have met. A node ends no phase before it has registered, so
+// that replica has handed over all its writes, or began after the move.
 //
 // A partition may return to a former owner that still has its replica id. That node claims none of
 // its earlier dots until it has copied, or it would take them for old news when they come back.
@@ -39,8 +41,18 @@ bool MoveProgress::expects_writes(NodeId maker, std::uint64_t copied) const {
   return has_node(drained ? partition_->owners.coordinators() : partition_->owners.makers(), maker);
 }
 
-bool MoveProgress::needs_cover(NodeId maker, std::uint64_t copied) const {
-  return expects_writes(maker, copied) || has_node(partition_->config.lost, maker);
+bool MoveProgress::needs_cover(ReplicaId maker, std::uint64_t copied) const {
+  return expects_writes(maker.node, copied) ||
+         (has_node(partition_->config.former, maker.node) && !is_intact(maker) &&
+          !KVORUM_MUTANT(kForgetFormerOwners));
+}
+
+bool MoveProgress::is_intact(ReplicaId maker) const {
+  const Self& self = *partition_->self;
+  const bool is_registered = std::ranges::find(self.registered, maker) != self.registered.end();
+  const bool is_met = maker == self.id || self.peers.is_current(maker);
+  return (is_registered || KVORUM_MUTANT(kTrustUnregistered)) &&
+         (is_met || KVORUM_MUTANT(kTrustReplaced));
 }
 
 bool MoveProgress::is_source(NodeId node) const {

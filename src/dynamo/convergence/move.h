@@ -27,7 +27,9 @@ class MoveProgress {
   // Whether replicas that have copied that placement may still receive writes of `maker`.
   bool expects_writes(NodeId maker, std::uint64_t copied) const;
   // Whether a session that has seen writes of `maker` needs a cover of them from such replicas.
-  bool needs_cover(NodeId maker, std::uint64_t copied) const;
+  bool needs_cover(ReplicaId maker, std::uint64_t copied) const;
+  // Whether `maker` cannot have lost a write before a move had copied it.
+  bool is_intact(ReplicaId maker) const;
   bool owes_round(NodeId node, const Pair& pair) const;
 
   void load(std::uint64_t copied);

@@ -68,50 +68,35 @@ void Partitions::note_closed() {
   }
 }
 
+// This node has no proof for a partition that is not here.
 bool Partitions::is_everywhere(const Context::Seen& seen) const {
-  return !has_node(self_.lost, seen.replica.node) &&
-         std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
-           const Partition& partition = item.second;
-           // A fenced node may have the only copy of a write in a partition that is not here.
-           return !partition.has_replica(seen.replica.node) ||
-                  (partition.mine ? partition.cover.of(seen.replica) >= seen.counter
-                                  : partition.waits_for(seen.replica.node));
-         });
+  return std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
+    const Partition& partition = item.second;
+    return !(partition.has_replica(seen.replica.node) || partition.has_left(seen.replica.node)) ||
+           (partition.mine ? partition.cover.of(seen.replica) >= seen.counter
+                           : KVORUM_MUTANT(kForgetUnproven));
+  });
 }
 
-void Partitions::add_to_token(const Row& row, bool causal, WallMs now, Token& token) const {
-  // A session still depends on what it had seen of lost nodes, also after they have retired.
-  Context kept;
-  if (!self_.lost.empty()) [[unlikely]] {
-    for (const Context::Seen& entry : token.seen.seen()) {
-      if (has_node(self_.lost, entry.replica.node)) {
-        kept.append(entry);
-      }
-    }
-  }
-  token.note(row, now);
-  if (causal) {
-    token.seen.merge(row.context);
-  }
-  if (!self_.retired.empty()) {
-    token.seen.leave_out(
-        [this](const Context::Seen& entry) { return has_node(self_.retired, entry.replica.node); });
-    token.seen.merge(kept);
-  }
-}
-
-// All that is left of closed replicas is everywhere, so nobody waits for more of them: neither who
-// reads what they made, or what was made after a write that is lost, nor a session for what it has
-// seen of them and is everywhere.
+// All that is left of closed and retired replicas is everywhere, so nobody waits for more of them:
+// neither who reads what they made, or what was made after a write that is lost, nor a session for
+// what it has seen of them and is everywhere.
 void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
-  if (self_.closed.empty()) {
-    return add_to_token(row, causal, now, token);
+  const auto add = [&] {
+    token.note(row, now);
+    if (causal) {
+      token.seen.merge(row.context);
+    }
+  };
+  if (self_.closed.empty() && self_.retired.empty()) {
+    return add();
   }
   const Context before = token.seen;
-  add_to_token(row, causal, now, token);
+  add();
   Context seen;
   for (Context::Seen entry : token.seen.seen()) {
-    const bool closed = self_.is_closed(entry.replica);
+    const bool closed =
+        self_.is_closed(entry.replica) || has_node(self_.retired, entry.replica.node);
     entry.counter = closed ? before.of(entry.replica) : entry.counter;
     if (entry.counter != 0 && !(closed && is_everywhere(entry))) {
       seen.append(entry);

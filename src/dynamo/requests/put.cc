@@ -422,7 +422,7 @@ void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) 
     // A record's context may name lost writes forever, and must still be usable for a write.
     request.since = write->request.seen;
     request.since->leave_out(
-        [&](const Context::Seen& seen) { return partition.has_lost(seen.replica.node); });
+        [&](const Context::Seen& seen) { return partition.has_left(seen.replica.node); });
   }
   if (write->request.since) {
     request.since->merge(*write->request.since);

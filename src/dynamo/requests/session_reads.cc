@@ -36,7 +36,7 @@ bool Reads::request_frontiers(const Partition& partition, std::uint64_t id, Read
       message.known = *read.request.since;
       message.known.leave_out([&](const Context::Seen& seen) {
         return read.cover.of(seen.replica) >= seen.counter ||
-               !partition.move.needs_cover(seen.replica.node, read.copied);
+               !partition.move.needs_cover(seen.replica, read.copied);
       });
       self_.outbox.send(std::move(message));
     }
@@ -106,7 +106,7 @@ void Reads::each_lacking(const Partition& partition, const Read& read, const Vis
     return;
   }
   for (const auto& [replica, counter] : read.request.since->seen()) {
-    if (partition.move.needs_cover(replica.node, read.copied) && read.cover.of(replica) < counter) {
+    if (partition.move.needs_cover(replica, read.copied) && read.cover.of(replica) < counter) {
       visit(replica);
     }
   }

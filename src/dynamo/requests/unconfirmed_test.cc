@@ -59,7 +59,7 @@ class UnconfirmedWrite : public testing::Test {
   void remove_origin() {
     auto& config = cluster.config();
     config.replicas = {NodeId(2), NodeId(3)};
-    config.lost = config.skipped = {NodeId(1)};
+    config.former = config.skipped = {NodeId(1)};
     ++config.placement;
     cluster.configure();
   }

@@ -13,7 +13,7 @@ namespace kvorum {
 namespace {
 
 constexpr std::array kPhaseNames = {"stable", "copy", "joint", "sync", "switch", "drain"};
-constexpr ByteView kLostField = "lost=";
+constexpr ByteView kFormerField = "lost=";
 
 // "1,2,3;2,3,4"
 std::string join_sets(const Placement::Sets& sets) {
@@ -76,21 +76,21 @@ std::size_t Placement::min_voters() const {
 }
 
 Bytes encode(const Placement& placement) {
-  const auto lost = placement.lost.empty()
-                        ? std::string()
-                        : fmt::format(" {}{}", kLostField, join_sets(placement.lost));
+  const auto former = placement.former.empty()
+                          ? std::string()
+                          : fmt::format(" {}{}", kFormerField, join_sets(placement.former));
   return fmt::format("placement {} {} {} {} {} {} {}{}{}{}\n", placement.number,
                      to_string(placement.phase), placement.complete, placement.wanted_n,
                      join_nodes(placement.nodes), join_nodes(placement.skipped),
                      join_sets(placement.replicas), placement.is_moving() ? " " : "",
-                     join_sets(placement.others), lost);
+                     join_sets(placement.others), former);
 }
 
 std::optional<Placement> decode_placement(ByteView line, std::size_t partitions) {
   auto words = split_words(line);
   Placement placement;
-  if (!words.empty() && words.back().starts_with(kLostField)) {
-    if (!split_sets(words.back().substr(kLostField.size()), partitions, placement.lost)) {
+  if (!words.empty() && words.back().starts_with(kFormerField)) {
+    if (!split_sets(words.back().substr(kFormerField.size()), partitions, placement.former)) {
       return std::nullopt;
     }
     words.pop_back();

@@ -54,14 +54,14 @@ struct Placement {
   std::vector<NodeId> skipped;  // lost or fenced, and not waited for by this move
   Sets replicas;                // the old ones until kSwitch, then the new ones; empty: not stored
   Sets others;                  // during a move: the other set
-  // The nodes that were removed while they were down and could coordinate the partition's writes.
-  // Empty until there is one, and in ordered keyspaces.
-  Sets lost;
+  // The nodes that could coordinate the partition's writes, and have left it or were removed while
+  // they were down. Empty until there is one, and in ordered keyspaces.
+  Sets former;
 
   bool is_moving() const { return phase != MovePhase::kStable; }
   bool names(NodeId node) const;
-  std::vector<NodeId> lost_in(std::size_t i) const {
-    return lost.empty() ? std::vector<NodeId>() : lost[i];
+  std::vector<NodeId> former_in(std::size_t i) const {
+    return former.empty() ? std::vector<NodeId>() : former[i];
   }
 
   // For the i-th partition of an ordered keyspace.

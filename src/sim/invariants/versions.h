@@ -173,8 +173,7 @@ class Versions {
   std::set<Dot> acked_;
   std::map<KeyspaceId, Moves> moves_;
   std::set<NodeId> given_up_;  // by some move
-  std::set<std::pair<PartitionId, NodeId>> lost_with_node_;
-  std::set<NodeId> may_lose_silently_;  // skipped by a move before Placement::lost named them
+  std::set<PartitionId> lost_with_node_;
   std::uint64_t fenced_ = 0;
   std::uint64_t fetches_ = 0;
 };

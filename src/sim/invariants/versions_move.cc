@@ -26,12 +26,6 @@ void Versions::note_placements() {
       }
     }
     given_up_.insert(placement.skipped.begin(), placement.skipped.end());
-    for (const auto node : placement.skipped) {
-      const auto names_it = [node](const auto& set) { return has_node(set, node); };
-      if (std::ranges::none_of(placement.lost, names_it)) {
-        may_lose_silently_.insert(node);
-      }
-    }
     if (moves.recent.empty() || moves.recent.back().number != placement.number) {
       std::erase_if(moves.recent,
                     [&](const Placement& one) { return one.number + 1 < placement.number; });
@@ -120,19 +114,18 @@ void Versions::retired(const Server& server, bool is_destroyed) {
       const auto before = lost_.size();
       came_back(server, *key, {}, false);
       if (lost_.size() > before) {
-        lost_with_node_.emplace(key->partition, server.id());
+        lost_with_node_.insert(key->partition);
       }
     }
   }
 }
 
 // In a causal keyspace, the readers of a record do not inherit its dependencies on a removed node.
+// Before an upgrade, placements do not list all former replicas.
 bool Versions::has_unrecorded_loss(const std::string& keyspace) const {
-  for (const auto& [partition, node] : lost_with_node_) {
+  for (const auto partition : lost_with_node_) {
     for (const auto& one : table_.keyspaces) {
-      if (one.name == keyspace && one.has(partition) &&
-          (one.causal || may_lose_silently_.contains(node) ||
-           !has_node(one.placement.lost_in(one.ordinal(partition)), node))) {
+      if (one.name == keyspace && one.has(partition) && (one.causal || options_.upgrade_ms != 0)) {
         return true;
       }
     }

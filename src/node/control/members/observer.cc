@@ -41,6 +41,11 @@ MemberReport ClusterObserver::own_report() const {
                partition->machine().applied() < group.config_index() ||
                (!has_node(group.config().learners, self) && !has_node(group.config().voters, self));
       });
+  // Sessions trust the registered incarnation, so no phase may end while that is an earlier one.
+  const auto& replicas = deps_.cluster.metadata.replicas();
+  const auto own = replicas.find(deps_.runtime.self());
+  const bool is_registered =
+      own != replicas.end() && own->second.incarnation == deps_.leaderless.replica();
   for (const auto& keyspace : deps_.leaderless.table().keyspaces) {
     if (!keyspace.leaderless() || !deps_.leaderless.has_stored_placements()) {
       continue;
@@ -48,7 +53,7 @@ MemberReport ClusterObserver::own_report() const {
     auto& move = report.moves[keyspace.first_partition];
     move.placement = keyspace.placement.number;
     for (const auto id : partitions_of(keyspace)) {
-      move.copied += deps_.leaderless.core().copied(id) == move.placement ? 1 : 0;
+      move.copied += is_registered && deps_.leaderless.core().copied(id) == move.placement ? 1 : 0;
     }
   }
   return report;
@@ -76,6 +81,7 @@ ClusterView ClusterObserver::view() const {
   view.self = deps_.runtime.self();
   view.up = deps_.cluster.membership.connected_nodes();
   view.up.push_back(view.self);
+  view.lists_former_replicas = deps_.cluster.version.allows(kFormerReplicasSince);
   view.health = deps_.clocks.health();
   view.voteless = deps_.cluster.health.voteless();
   for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {

@@ -6,6 +6,7 @@
 #include "node/control/members/member_plan.h"
 #include "node/control/members/recovery_plan.h"
 #include "node/control/planning/placement_plan.h"
+#include "node/control/planning/replica_plan.h"
 
 namespace kvorum::node {
 namespace {
@@ -253,17 +254,28 @@ TEST_F(PlanTest, ThePlannedReplicasOfAPartitionNeedALinkedMajority) {
   EXPECT_EQ(refusal(2), "");
 }
 
-TEST_F(PlanTest, OnlyTheRemovalOfANodeThatIsDownRecordsALostWriter) {
+TEST_F(PlanTest, EveryNodeThatLeavesAPartitionIsRecorded) {
   found("1,2,3,4,5");
+  const auto before = fast().placement.replicas;
   ASSERT_TRUE(remove_member(table, {NodeId(5)}, view));
   finish_move();
-  EXPECT_TRUE(fast().placement.lost.empty());
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    EXPECT_EQ(fast().placement.former_in(i), nodes_except(before[i], fast().placement.replicas[i]));
+  }
+}
+
+TEST_F(PlanTest, AnOlderClusterVersionRecordsOnlyANodeThatIsRemovedWhileItIsDown) {
+  found("1,2,3,4,5");
+  view.lists_former_replicas = false;
+  ASSERT_TRUE(remove_member(table, {NodeId(5)}, view));
+  finish_move();
+  EXPECT_TRUE(fast().placement.former.empty());
   const auto before = fast().placement.replicas;
   std::erase(view.up, NodeId(4));
   ASSERT_TRUE(remove_member(table, {NodeId(4), true}, view));
   finish_move();
   for (std::size_t i = 0; i < before.size(); ++i) {
-    EXPECT_EQ(has_node(fast().placement.lost_in(i), NodeId(4)), has_node(before[i], NodeId(4)));
+    EXPECT_EQ(has_node(fast().placement.former_in(i), NodeId(4)), has_node(before[i], NodeId(4)));
   }
 }
 

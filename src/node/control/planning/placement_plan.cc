@@ -112,17 +112,22 @@ void end_phase(Keyspace& keyspace) {
   }
 }
 
-// A move cannot copy the last writes of a lost node, so sessions still need proof of them after it.
-void record_lost_writers(Placement& placement, const MemberList& list) {
-  for (const auto node : list.in_state(MemberState::kLost)) {
-    for (std::size_t i = 0; i < placement.replicas.size(); ++i) {
-      const bool may_have_written =
-          has_node(placement.replicas[i], node) ||
-          (placement.phase >= MovePhase::kSync && has_node(placement.others[i], node));
-      if (may_have_written && !has_node(placement.lost_in(i), node)) {
-        placement.lost.resize(placement.replicas.size());
-        auto& lost = placement.lost[i];
-        lost.insert(std::ranges::lower_bound(lost, node), node);
+// A move copies only the writes that have survived, so sessions still need proof of them after it.
+void record_former_writers(Placement& placement, const MemberList& list, const ClusterView& view) {
+  const auto lost = list.in_state(MemberState::kLost);
+  const bool has_switched = view.lists_former_replicas && placement.phase >= MovePhase::kSwitch;
+  for (std::size_t i = 0; i < placement.replicas.size(); ++i) {
+    const auto& replicas = placement.replicas[i];
+    auto writers = replicas;
+    if (placement.phase >= MovePhase::kSync) {
+      writers.insert(writers.end(), placement.others[i].begin(), placement.others[i].end());
+    }
+    for (const auto node : writers) {
+      const bool leaves = has_node(lost, node) || (has_switched && !has_node(replicas, node));
+      if (leaves && !has_node(placement.former_in(i), node)) {
+        placement.former.resize(placement.replicas.size());
+        auto& former = placement.former[i];
+        former.insert(std::ranges::lower_bound(former, node), node);
       }
     }
   }
@@ -182,7 +187,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   if (!progress.unaware.empty()) {
     return;
   }
-  record_lost_writers(keyspace.placement, list);
+  record_former_writers(keyspace.placement, list, view);
   const auto before = keyspace.placement;
   if (!keyspace.placement.is_moving()) {
     begin_move(keyspace, list, skipped);
@@ -191,6 +196,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   } else if (progress.busy.empty()) {
     end_phase(keyspace);
   }
+  record_former_writers(keyspace.placement, list, view);
   check_placement_step(before, keyspace.placement);
 }
 

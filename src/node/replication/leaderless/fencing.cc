@@ -76,9 +76,13 @@ void Fencing::register_replica() {
 
 void Fencing::refresh() {
   std::vector<ReplicaId> fenced;
+  std::vector<ReplicaId> registered;
+  const auto lost = deps_.metadata.keyspaces().members.in_state(MemberState::kLost);
   for (const auto& [node, row] : deps_.metadata.replicas()) {
     if (row.fenced && node != deps_.runtime.self()) {
       fenced.push_back({node, row.incarnation});
+    } else if (!row.fenced && !has_node(lost, node)) {
+      registered.push_back({node, row.incarnation});
     }
   }
   deps_.leaderless.fence(std::move(fenced), deps_.clock.now());
@@ -90,6 +94,7 @@ void Fencing::refresh() {
       deps_.leaderless.started_over_from() != own->second.incarnation) {
     start_over(own->second.incarnation);
   }
+  deps_.leaderless.set_registered(std::move(registered));
   if (!is_registered()) {
     deps_.registration.retry_now();
     return;

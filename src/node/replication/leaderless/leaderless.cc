@@ -143,7 +143,7 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
   for (const auto id : partitions_of(keyspace)) {
     config.id = id;
     config.replicas = keyspace.replicas(id, membership_.founders());
-    config.lost = placement.lost_in(keyspace.ordinal(id));
+    config.former = placement.former_in(keyspace.ordinal(id));
     if (placement.is_moving()) {
       config.others = placement.others[id.value() - keyspace.first_partition.value()];
     }

@@ -76,6 +76,7 @@ class Leaderless final : public MemoryUser {
   void reconcile(const Keyspace& keyspace, dynamo::Reconciliation reconciliation, Now now);
   // Replicas of other nodes that are not waited for, nor listened to.
   void fence(std::vector<ReplicaId> fenced, Now now);
+  void set_registered(std::vector<ReplicaId> all) { core_->set_registered(std::move(all)); }
   // This replica was fenced, or its rows are those of the one that was: drops all of them, here and
   // on disk, and goes on as another one, which knows no peer yet. Requests under way end.
   void start_over(Incarnation fenced, Now now);

@@ -12,12 +12,20 @@ namespace kvorum::node {
 namespace {
 
 struct NewMembersTest : testing::Test {
+  explicit NewMembersTest(Duration fence_after = Options().fence_after)
+      : cluster(3, 1, [fence_after](Options& options) {
+          options.sync_interval = 20ms;
+          options.sync_idle_interval = 200ms;
+          options.hint_life = 200ms;
+          options.fence_after = fence_after;
+        }) {}
+
   KeyspaceTable table(std::uint32_t at) {
     const auto row = cluster.node(at).node->machine(kMetaPartition)->get(kKeyspacesRowKey);
     return decode_keyspaces(row.value_or(Bytes())).value_or(KeyspaceTable());
   }
   void settle(std::uint32_t at) {
-    ASSERT_TRUE(cluster.run_until([&] { return !is_changing(table(at)); }));
+    ASSERT_TRUE(cluster.run_until([&] { return !is_changing(table(at)); })) << encode(table(at));
     cluster.run_for(1s);
   }
   void join(std::uint32_t id, std::uint32_t via) {
@@ -55,11 +63,7 @@ struct NewMembersTest : testing::Test {
   dynamo::Stats stats(std::uint32_t id) { return cluster.node(id).node->leaderless()->stats(); }
 
   static constexpr int kKeys = 100;
-  TestCluster cluster{3, 1, [](Options& options) {
-                        options.sync_interval = 20ms;
-                        options.sync_idle_interval = 200ms;
-                        options.hint_life = 200ms;
-                      }};
+  TestCluster cluster;
 };
 
 struct MembersTest : NewMembersTest {
@@ -176,6 +180,63 @@ TEST_F(MembersTest, ASessionEndsIfItsWriteWasLostWithARemovedNode) {
   cluster.start(2);
   cluster.run_for(3s);
   expect_only_one_ends(2);
+}
+
+// Node 3 makes a write that no other node receives.
+struct LostWriteTest : NewMembersTest {
+  static constexpr auto kFenceAfter = 5s;
+
+  LostWriteTest() : NewMembersTest(kFenceAfter) {
+    cluster.wait_leader();
+    replicated = resume_after(for_keys("KV.AT session SET k{} old"));
+    cluster.run_for(1s);
+    cluster.isolate(3);
+    lost = resume_after(for_keys("KV.AT session SET k{} new"));
+  }
+
+  std::string resume_after(std::vector<std::string> lines) {
+    lines.emplace_back("KV.SESSION");
+    const auto token = in_fast(3, lines).back();
+    return "KV.SESSION " + token.substr(1, token.size() - 2);
+  }
+  void expect_only_one_ends(std::uint32_t at) {
+    for (const auto& key : for_keys("k{}")) {
+      const auto read = "KV.AT session GET " + key;
+      ASSERT_EQ(in_fast(at, {replicated, read}).back(), "\"old\"") << key;
+      // The weak read must not make the session forget its write.
+      const auto reply = in_fast(at, {lost, "KV.AT one GET " + key, read}).back();
+      ASSERT_TRUE(reply.starts_with("-LOST")) << reply << " for " << key;
+    }
+  }
+
+  std::string replicated;
+  std::string lost;
+};
+
+TEST_F(LostWriteTest, EndsItsSessionAlsoAfterTheNodeHasReturnedAndLeft) {
+  cluster.wipe(3);
+  cluster.heal();
+  cluster.start(3, false);
+  cluster.run_for(5s);
+  join(4, 1);
+  settle(1);
+  expect_only_one_ends(4);
+  remove(3, 1);
+  expect_only_one_ends(4);
+}
+
+TEST_F(LostWriteTest, EndsItsSessionAlsoAfterAMoveAwayFromTheFencedNode) {
+  cluster.crash(3);
+  ASSERT_TRUE(cluster.run_until(
+      [&] { return cluster.ask(1, "KV.STATUS").find("fenced:yes") != std::string::npos; }));
+  join(4, 1);
+  settle(1);
+  ASSERT_FALSE(table(1).find(ByteView("fast"))->placement.former.empty());
+  expect_only_one_ends(4);
+  cluster.heal();
+  cluster.start(3, false);
+  cluster.run_for(5s);
+  expect_only_one_ends(3);
 }
 
 TEST_F(MembersTest, DumpAndDigestAreLocalIfTheNodeHasAllPartitions) {

@@ -220,17 +220,15 @@ void MergeLoad::send_extremes(Client& client) {
   for (const auto& command : commands) {
     caller_.send(client.conn, command, timeout(), [](const wire::Reply&) {});
   }
-  const auto on_executed = [this, &client, sent_at = cluster_.now()](const wire::Reply& reply) {
+  const auto on_executed = [this, &client](const wire::Reply& reply) {
     if (reply.is_error()) {
       end_session(client);
       return pause(client);
     }
     ++counts_["merge transactions"];
-    if (replicas_.may_have_skipped(client.extremes_sent_to, client.extremes_sent_at)) {
-      client.extremes.forget();
+    if (options_.upgrade_ms != 0 && options_.member_ms != 0) {
+      client.extremes.forget();  // before an upgrade, placements do not list all former replicas
     }
-    client.extremes_sent_to = client.node;
-    client.extremes_sent_at = sent_at;
     const auto violation = client.extremes.check(reply);
     if (violation && has_guarantees_ && is_tracked()) {
       cluster_.fail(Failure::kSafety, violation->invariant, violation->why);

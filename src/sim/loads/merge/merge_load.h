@@ -59,8 +59,6 @@ class MergeLoad final : public Load {
     std::string token = {};
     Knowledge known = {};  // by its session
     MergeExtremes extremes = {};
-    NodeId extremes_sent_to = {};  // its last transaction that was executed
-    Instant extremes_sent_at = {};
   };
   struct Slot {
     std::size_t key = 0;

@@ -165,9 +165,6 @@ void MergeReplicas::note_metadata(const Server& server) {
     }
     const auto& placement = keyspace.placement;
     given_up_.insert(placement.skipped.begin(), placement.skipped.end());
-    if (!placement.skipped.empty()) {
-      last_skip_ = cluster_.now();
-    }
     fewest_replicas_ = std::min<std::size_t>(fewest_replicas_, keyspace.n);
     for (const auto* sets : {&placement.replicas, &placement.others}) {
       for (const auto& set : *sets) {

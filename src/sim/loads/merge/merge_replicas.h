@@ -28,10 +28,6 @@ class MergeReplicas {
   // When the cluster is at rest.
   void check_equal(std::size_t key);
 
-  // Whether a move may have left a write behind on a lost or fenced replica.
-  bool may_have_skipped(NodeId sent_to, Instant sent_at) const {
-    return last_skip_ && (sent_at <= *last_skip_ || given_up_.contains(sent_to));
-  }
   std::map<std::string, std::uint64_t> counts() const;
 
  private:
@@ -70,7 +66,6 @@ class MergeReplicas {
   std::set<NodeId> given_up_;  // fenced, or skipped by a move
   bool lost_power_ = false;    // on any node
   bool lost_copy_ = false;     // other than by a crash
-  std::optional<Instant> last_skip_;
   std::size_t fewest_replicas_ = SIZE_MAX;
   std::set<std::size_t> folded_keys_;
   std::map<std::string, std::uint64_t> counts_;

@@ -153,7 +153,7 @@ TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
 
 // A node is destroyed and removed by force, and an acknowledged write is lost.
 // About one seed in eight gets there.
-TEST(MergeLoadTest, ASessionMayLoseTheWritesOfARemovedNode) {
+TEST(MergeLoadTest, NoSessionGoesBackWhenARemovedNodeTakesWritesWithIt) {
   bool is_reached = false;
   for (std::uint64_t seed = 1; seed <= 60 && !is_reached; ++seed) {
     auto options = draw_merge_run(seed);

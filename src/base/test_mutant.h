@@ -1,5 +1,7 @@
-// In the mutants build, the variable KVORUM_MUTANT enables a mutant for all tests of this directory
-// (tests/mutants.py).
+// In the mutants build, the variable KVORUM_MUTANT enables a mutant for all tests of a program that
+// includes this header (tests/mutants.py).
+#pragma once
+
 #ifdef KVORUM_MUTANTS
 
 #include <gtest/gtest.h>
@@ -9,8 +11,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 
-namespace kvorum::raft::test {
-namespace {
+namespace kvorum {
 
 class MutantEnvironment : public testing::Environment {
  public:
@@ -21,9 +22,9 @@ class MutantEnvironment : public testing::Environment {
   }
 };
 
-const auto* const kMutantEnvironment = testing::AddGlobalTestEnvironment(new MutantEnvironment);
+inline const auto* const kMutantEnvironment =
+    testing::AddGlobalTestEnvironment(new MutantEnvironment);
 
-}  // namespace
-}  // namespace kvorum::raft::test
+}  // namespace kvorum
 
 #endif
