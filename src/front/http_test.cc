@@ -68,8 +68,8 @@ class Rows {
   void data(const Request& request, ReplyWriter& reply) {
     const auto& name = request[0];
     if (name == "KV.READY") {
-      return reply.report(
-          {status::Readiness{status::Condition::kReady, status::Condition::kReady, {}}});
+      return write_report(
+          reply, {status::Readiness{status::Condition::kReady, status::Condition::kReady, {}}});
     }
     if (name == "RESET" || name == "PING") {
       return reply.status("OK");

@@ -100,6 +100,24 @@ class ForgetfulFile final : public rocksdb::FSWritableFileOwnerWrapper {
   std::uint64_t inode_;
 };
 
+// A second handle of a file, which is synced through the first.
+class ForgetfulRandomFile final : public rocksdb::FSRandomRWFileOwnerWrapper {
+ public:
+  ForgetfulRandomFile(ForgetfulFileSystem& system, std::uint64_t inode,
+                      std::unique_ptr<rocksdb::FSRandomRWFile> file)
+      : FSRandomRWFileOwnerWrapper(std::move(file)), system_(system), inode_(inode) {}
+
+  IOStatus Write(std::uint64_t offset, const rocksdb::Slice& data,
+                 const rocksdb::IOOptions& options, rocksdb::IODebugContext* context) override {
+    const auto status = system_.write(inode_, offset, data.size());
+    return status.ok() ? target()->Write(offset, data, options, context) : status;
+  }
+
+ private:
+  ForgetfulFileSystem& system_;
+  std::uint64_t inode_;
+};
+
 class ForgetfulFolder final : public rocksdb::FSDirectoryWrapper {
  public:
   ForgetfulFolder(ForgetfulFileSystem& system, std::string name,
@@ -294,6 +312,23 @@ IOStatus ForgetfulFileSystem::ReopenWritableFile(const std::string& name,
     CHECK(!power_ || found != folders_[folder].now.end(), "{} is not known", name);
     const auto inode = power_ ? found->second : Inode(0);
     *file = std::make_unique<ForgetfulFile>(*this, inode, std::move(opened));
+  }
+  return status;
+}
+
+IOStatus ForgetfulFileSystem::NewRandomRWFile(const std::string& name, const FileOptions& options,
+                                              std::unique_ptr<rocksdb::FSRandomRWFile>* file,
+                                              Context* context) {
+  const std::lock_guard lock(mutex_);
+  if (!power_) {
+    return IOStatus::NotSupported("the disk may not know this file");
+  }
+  std::unique_ptr<rocksdb::FSRandomRWFile> opened;
+  auto status = target()->NewRandomRWFile(name, options, &opened, context);
+  if (status.ok()) {
+    const auto [folder, leaf] = split(name);
+    *file = std::make_unique<ForgetfulRandomFile>(*this, folders_[folder].now.at(leaf),
+                                                  std::move(opened));
   }
   return status;
 }

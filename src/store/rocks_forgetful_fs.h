@@ -62,11 +62,9 @@ class ForgetfulFileSystem final : public rocksdb::FileSystemWrapper {
   IOStatus ReopenWritableFile(const std::string& name, const FileOptions& options,
                               std::unique_ptr<rocksdb::FSWritableFile>* file,
                               Context* context) override;
-  // It could not forget what is written that way.
-  IOStatus NewRandomRWFile(const std::string&, const FileOptions&,
-                           std::unique_ptr<rocksdb::FSRandomRWFile>*, Context*) override {
-    return IOStatus::NotSupported();
-  }
+  IOStatus NewRandomRWFile(const std::string& name, const FileOptions& options,
+                           std::unique_ptr<rocksdb::FSRandomRWFile>* file,
+                           Context* context) override;
   IOStatus NewDirectory(const std::string& name, const IOOptions& options,
                         std::unique_ptr<rocksdb::FSDirectory>* folder, Context* context) override;
   IOStatus CreateDir(const std::string& name, const IOOptions& options, Context* context) override;
@@ -82,6 +80,7 @@ class ForgetfulFileSystem final : public rocksdb::FileSystemWrapper {
 
  private:
   friend class ForgetfulFile;
+  friend class ForgetfulRandomFile;
   friend class ForgetfulFolder;
 
   using Inode = std::uint64_t;
