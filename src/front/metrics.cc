@@ -46,6 +46,8 @@ constexpr Source kInfo[] = {
     {"key_memory_awaited_node", "kvorum_key_memory_awaited_node",
      "Id of the silent node for which expired leaderless keys are kept; 0: none",
      MetricType::Gauge},
+    {"workers_paused", "kvorum_workers_paused",
+     "Keyspaces whose workers get no jobs because a limit is reached", MetricType::Gauge},
     {"used_memory_work", "kvorum_work_memory_bytes",
      "Memory used by cold reads, scripts and checkpoints", MetricType::Gauge},
     {"work_memory_limit", "kvorum_work_memory_limit_bytes",

@@ -88,6 +88,33 @@ void add_key_limit(const HealthFacts& facts, const Presence& presence,
   }
 }
 
+// Follows the problems of the limits, which name their own remedies.
+void add_paused_workers(const HealthFacts& facts, std::vector<Problem>& problems) {
+  const auto nodes = members_where(
+      facts, [](const NodeFacts& node) { return has_alarm(node, Condition::kWorkersPaused); });
+  if (nodes.empty()) {
+    return;
+  }
+  std::vector<ByteView> limits;
+  if (std::ranges::any_of(facts.nodes, [&nodes](const NodeFacts& node) {
+        return has_node(nodes, node.id) && has_alarm(node, Condition::kDiskFull);
+      })) {
+    limits.emplace_back("the disk");
+  }
+  if (std::ranges::any_of(facts.nodes, &NodeFacts::refuses_keys)) {
+    limits.emplace_back("the memory for keys");
+  }
+  if (limits.empty() || std::ranges::any_of(facts.keyspaces, &KeyspaceFacts::is_full)) {
+    limits.emplace_back("maxmemory");
+  }
+  problems.push_back(
+      {"workers-paused", kCritical,
+       sentence(fmt::format("workers are paused at {}, because {} has no room for a job's outcome",
+                            name_nodes(nodes), fmt::join(limits, " or "))),
+       "Blocking pops wait, and the jobs stay queued.",
+       "Delete keys, or add room there. The workers then continue by themselves.", nodes});
+}
+
 const char* obstacle_remedy(ByteView obstacle) {
   constexpr std::pair<ByteView, const char*> kRemedies[] = {
       {"too little disk", "Free disk space on that node, or enlarge its volume."},
@@ -243,6 +270,7 @@ void add_cluster_problems(const HealthFacts& facts, const Availability& availabi
   add_full_databases(facts, false, problems);
   add_full_databases(facts, true, problems);
   add_key_limit(facts, presence, problems);
+  add_paused_workers(facts, problems);
   add_moves(facts, presence, problems);
   add_healing(facts, problems);
   add_mixed_versions(facts, problems);

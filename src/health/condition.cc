@@ -9,12 +9,12 @@
 namespace kvorum::status {
 namespace {
 
-constexpr std::array kConditionWords = {"unknown",      "ready",       "not-formed",   "joining",
-                                        "leaving",      "no-leader",   "no-quorum",    "no-vote",
-                                        "no-link",      "catching-up", "quarantined",  "diverged",
-                                        "integrity",    "disk-full",   "disk-stalled", "disk-lost",
-                                        "above-budget", "clock-skew",  "refilling",    "in-doubt"};
-static_assert(kConditionWords.size() == static_cast<std::size_t>(Condition::kInDoubt) + 1);
+constexpr std::array kConditionWords = {
+    "unknown",   "ready",     "not-formed",    "joining",     "leaving",      "no-leader",
+    "no-quorum", "no-vote",   "no-link",       "catching-up", "quarantined",  "diverged",
+    "integrity", "disk-full", "disk-stalled",  "disk-lost",   "above-budget", "clock-skew",
+    "refilling", "in-doubt",  "workers-paused"};
+static_assert(kConditionWords.size() == static_cast<std::size_t>(Condition::kWorkersPaused) + 1);
 
 constexpr ByteView kNoAlarms = "none";
 

@@ -32,6 +32,7 @@ enum class Condition : std::uint8_t {
   kClockSkew,
   kRefilling,
   kInDoubt,
+  kWorkersPaused,
 };
 
 using Alarms = std::set<Condition>;

@@ -122,7 +122,9 @@ class Node {
   virtual const kv::Machine* machine(PartitionId partition) const = 0;
   virtual const dynamo::Core* leaderless() const = 0;
   virtual bool uses_work_memory() const { return false; }  // a read or script holds or awaits it
-  virtual bool writes(PartitionId partition) const = 0;    // some of its writes are on their way
+  // How often a write with a large reply has waited for another one (WorkMemory::held_back).
+  virtual std::uint64_t held_back_writes() const { return 0; }
+  virtual bool writes(PartitionId partition) const = 0;  // some of its writes are on their way
   // Of the leader whose report of a placed partition it goes by; 0: none.
   virtual Term reported_term(PartitionId) const { return {}; }
   // Aborts if a partition has work and is not on a ready list.

@@ -74,6 +74,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.script_reads = &eviction_.access;
   options_.kv.script_directory = &ordered_.script_directory;
   admission_.limit_scripts(options_.kv);
+  blocking_.waiters.pause_while(
+      [this](PartitionId id) { return admission_.workers.pause_of(id).has_value(); });
   define_command_limits(cluster_.settings, options_);
   memory_.add(partitions_);
   memory_.add(scripts_.cache);

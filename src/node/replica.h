@@ -104,6 +104,7 @@ class Replica final : public Node {
   const raft::Raft* group(PartitionId id) const override;
   const kv::Machine* machine(PartitionId id) const override;
   const dynamo::Core* leaderless() const override { return &leaderless_.replica.core(); }
+  std::uint64_t held_back_writes() const override { return memory_.work().held_back(); }
   bool uses_work_memory() const override { return !memory_.work().is_idle(); }
   bool writes(PartitionId id) const override;
   Term reported_term(PartitionId id) const override;

@@ -215,7 +215,8 @@ Space FreeSpace::check() {
   const auto unflushed = backlog_().unflushed_bytes;
   const bool is_idle = std::exchange(unflushed_at_check_, unflushed) == unflushed;
   idle_checks_ = is_idle ? idle_checks_ + 1 : 0;
-  return {true, room_in(free_ + disk_.held())};
+  const auto wanted = needed_ + written_bytes_;
+  return {true, room_in(free_ + disk_.held()), needed_, wanted - std::min(wanted, free_)};
 }
 
 std::size_t FreeSpace::level0_tables() const {

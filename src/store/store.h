@@ -131,6 +131,8 @@ class RowCursor {
 struct Space {
   bool low = false;                 // no more is to be taken from clients but what frees some
   std::uint64_t room = UINT64_MAX;  // while it is low: for what a node writes besides its votes
+  std::uint64_t needed = 0;         // while it is low: the free space below which it is
+  std::uint64_t missing = 0;        // of that
 };
 
 // Thread: write() from one thread at a time (the disk thread); reads may run beside it on another

@@ -3,14 +3,33 @@
 import sys
 
 from celery import Celery
+from celery.exceptions import Reject
 
 import jobs
 
 app = Celery("full_celery", broker=jobs.URL)
 perform = app.task(name="perform")(jobs.perform)
+attempt = app.task(name="attempt")(jobs.attempt)
+
+
+# A retry is a plain push, which a full node refuses. docs/developing/celery.md has this remedy.
+@app.task(name="retried", bind=True, acks_late=True)
+def retried(self, *arguments):
+    try:
+        jobs.attempt(*arguments)
+    except RuntimeError as error:
+        try:
+            self.retry(exc=error, countdown=1)
+        except Reject as refusal:
+            raise Reject(refusal.reason, requeue=True) from error
+
 
 if __name__ == "__main__":
     if sys.argv[1] == "fill":
         jobs.fill(perform.delay)
+    elif sys.argv[1] == "produce":
+        for number, kind in enumerate(jobs.load()):
+            task = retried if kind == "fails" else attempt
+            task.apply_async((number, kind, 0), countdown=2 if kind == "scheduled" else None)
     else:
         app.worker_main(["worker", "--concurrency=2"])

@@ -1,5 +1,6 @@
 """RQ on its defaults, or with $RESULT_TTL. full_queues_test.py has the interface."""
 
+import datetime
 import os
 import sys
 
@@ -13,5 +14,13 @@ options = {"result_ttl": int(os.environ["RESULT_TTL"])} if "RESULT_TTL" in os.en
 
 if sys.argv[1] == "fill":
     jobs.fill(lambda *arguments: queue.enqueue(jobs.perform, *arguments, **options))
+elif sys.argv[1] == "produce":
+    for number, kind in enumerate(jobs.load()):
+        job = (jobs.attempt, number, kind, 0)
+        if kind == "scheduled":
+            queue.enqueue_in(datetime.timedelta(seconds=2), *job)
+        else:
+            queue.enqueue(*job, retry=rq.Retry(max=1) if kind == "fails" else None)
 else:
-    rq.Worker([queue], connection=queue.connection).work(logging_level="WARNING")
+    worker = rq.Worker([queue], connection=queue.connection)
+    worker.work(logging_level="WARNING", with_scheduler=True)

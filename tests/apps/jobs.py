@@ -7,6 +7,8 @@ import pathlib
 import secrets
 import time
 
+import redis
+
 URL = f"redis://127.0.0.1:{os.environ['PORT']}/0"
 
 
@@ -22,6 +24,17 @@ def perform(number, text, due):
     with open("done.log", "a") as log:
         log.write(f"{number} {len(text)} {time.time() - due}\n")
     return 2 * number
+
+
+def attempt(number, kind, due):
+    """Runs a job of tests/e2e/applications/full_queues_test.py."""
+    if kind == "writes":
+        key = secrets.token_urlsafe(int(os.environ["RESULT_BYTES"]) * 3 // 4)
+        redis.Redis(port=int(os.environ["RESULT_PORT"])).set(key, 1)
+    elif kind == "fails" and not (failed := pathlib.Path(f"failed{number}")).exists():
+        failed.touch()
+        raise RuntimeError("the first attempt fails")
+    return perform(number, kind, due)
 
 
 def fill(enqueue):

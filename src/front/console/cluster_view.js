@@ -15,6 +15,7 @@ const ALARMS = {
   "clock-skew": "clock skew",
   refilling: "refilling",
   "in-doubt": "in doubt",
+  "workers-paused": "workers paused",
 };
 
 /** @type {(node: ClusterNode) => string[]} */

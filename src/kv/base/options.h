@@ -10,7 +10,6 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
-#include "kv/base/key_refusal.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -27,9 +26,6 @@ using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_v
 inline constexpr std::size_t kMinCommandValues = 4;
 Error over_memory_limit(std::size_t limit, bool names_setting = true);
 
-// Of a keyspace's own maxmemory: how far a queue's workers may fill it.
-inline constexpr unsigned kCeilingPercent = 110;
-
 // Learns of the keys that a script reads without declaring them, on the node that runs it.
 class ScriptReadObserver {
  public:
@@ -42,6 +38,7 @@ class NodeHost;
 class ScriptDirectory;
 class Subscribers;
 struct Lookups;
+struct ScriptEffect;
 
 struct Options {
   std::size_t max_value_bytes = std::size_t{16}
@@ -66,16 +63,18 @@ struct Options {
   std::optional<std::size_t> script_memory_bytes = {};  // see script_memory_limit()
   // Whether a replica of the partition is at its limit for keys. Applying an entry never consults
   // it.
-  std::function<std::optional<KeyRefusal>(PartitionId)> key_refusal = {};
+  std::function<std::optional<Error>(PartitionId)> key_refusal = {};
   const Subscribers* subscribers = nullptr;
   const NodeHost* node = nullptr;
   ScriptReadObserver* script_reads = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
   // The error if maxmemory is reached, and nothing can be evicted, when the partition has this
   // logical size. Only an evaluation consults it.
-  // The keyspace may grow to `percent` of its limit.
-  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes, unsigned percent)>
+  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes, bool uses_reserve)>
       memory_refusal = {};
+  // Why a script is undone. It is asked at maxmemory, and while another limit is reached.
+  std::function<std::optional<Error>(PartitionId, const ScriptEffect&)> script_refusal = {};
+  std::function<bool()> is_limit_reached = {};
   // The error if the stored KV.ONCE replies of other clients are at their limit. Only an evaluation
   // consults it.
   std::function<std::optional<Error>(PartitionId, ClientId)> once_refusal = {};

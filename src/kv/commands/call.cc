@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "base/short_bytes.h"
 #include "kv/base/glob.h"
+#include "kv/base/job_shape.h"
 #include "kv/base/number.h"
 #include "kv/commands/execute.h"
 #include "kv/legacy/rules.h"
@@ -34,6 +35,9 @@ void run(const CallStep& step) {
 }  // namespace
 
 void call(const Command& command, const WriteStep& step) {
+  if (is_pop(cmd::spec_of(command))) {
+    step.table.note_pop(step.now);
+  }
   run({command, step.table, &step.table, step.max_value_bytes, step.version, step.now, step.reply,
        step.scripts, &step.first});
 }

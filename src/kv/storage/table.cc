@@ -367,6 +367,7 @@ Rows Table::drop(bool lists_keys) {
   sketch_counts_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
   lists_ = 0;
+  popped_at_ = {};
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();

@@ -200,6 +200,9 @@ class Table {
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
   std::size_t lists() const { return lists_; }  // keys of that type
+  // The log time of the last pop that this replica has run. It is not stored.
+  WallMs popped_at() const { return popped_at_; }
+  void note_pop(WallMs now) { popped_at_ = now; }
   std::uint64_t digest() const { return digest_; }
   // What a key adds to it. `value_sum` is the checksum of the value, or a collection's digest.
   static std::uint64_t fingerprint(std::uint64_t key_hash, const StoredRow& row,
@@ -279,6 +282,7 @@ class Table {
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;
   std::size_t lists_ = 0;
+  WallMs popped_at_;
   std::uint64_t scrub_position_ = 0;
   std::uint64_t scrub_digest_ = 0;   // of the rows before that position, recomputed by the scrubber
   std::deque<std::uint64_t> dirty_;  // positions of the rows for the next checkpoint

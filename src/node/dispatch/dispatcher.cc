@@ -393,14 +393,14 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& 
   pending.request = std::move(routed);
   auto& request = *pending.request;
   deps_.replica.prepare(
-      command, request,
+      session, command, request,
       deps_.replica.tracks_access() && AccessTracker::touches(session, *pending.brief.spec));
   if (pending.is_once) {
     deps_.once_refusals.name_known_refusal(command, request.partition);
   }
   deps_.advisor.on_admitted(session, command, request);
+  deps_.replica.on_write(session, command, request);
   if (request.kind == Request::Kind::kOrderedWrite || request.kind == Request::Kind::kForwarded) {
-    deps_.replica.on_write(session, command, request);
     if (is_transaction(command.op)) {
       deps_.transactions.move_if_long(command, request);
     } else if (pending.is_once) {

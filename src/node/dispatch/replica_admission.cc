@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "commands/arguments.h"
-#include "node/features/eviction/queue_reserve.h"
+#include "kv/base/job_shape.h"
 
 namespace kvorum::node {
 
@@ -22,9 +22,8 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
     if (old.redirect && request.partition) {
       deps_.scripts.prepare_redirected(session, command, *request.partition);
     }
-    prepare(command, request, false);
-    request.is_admitted_push =
-        old.access == Request::Access::kWrite && is_push(cmd::spec_of(command));
+    prepare(session, command, request, false);
+    request.is_admitted_push = old.access == Request::Access::kWrite && kv::has_push(command);
     if (old.pending_write != nullptr) {  // it may hold the permit for a large write
       auto both = std::pair(old.pending_write, std::move(request.pending_write));
       request.pending_write = std::make_shared<decltype(both)>(std::move(both));
@@ -66,7 +65,7 @@ Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, cons
   auto routed = deps_.router.route_here(lane, command, terms);
   if (routed) {
     deps_.pubsub.note_reads(lane, command, **routed);
-    prepare(command, **routed, touches);
+    prepare(lane, command, **routed, touches);
     on_write(lane, command, **routed);
   }
   return routed;

@@ -29,17 +29,22 @@ class ReplicaAdmission final : public CallAdmission {
   bool tracks_access() const { return deps_.eviction.access.is_on(); }
   // For every routed request. Eviction skips one that runs elsewhere. `touches`: it counts the
   // command as a use of its keys.
-  void prepare(Command& command, Request& request, bool touches) const {
+  void prepare(const Session& session, Command& command, Request& request, bool touches) const {
     request.may_redirect = command.has(kMayRedirect);
     if (tracks_access() && request.partition) {
       deps_.eviction.access.on_command(*request.partition, command, touches);
     }
     deps_.eviction.limit.on_dispatched(command, request);
+    if (limits_growth(command)) {
+      deps_.admission.grant_reserve(session, command);
+    }
     deps_.admission.once_room.on_dispatched(command, request);
   }
   // Follows prepare(), except for a rerouted request.
   void on_write(Session& session, const Command& command, const Request& request) const {
-    deps_.eviction.limit.on_write(session, command, request);
+    if (request.access == Request::Access::kWrite) {
+      deps_.admission.workers.on_write(session, command, request);
+    }
   }
   // For Pipeline::reroute(). The new request inherits the results of the origin's steps.
   Result<RequestPtr> readmit(const Session& session, const Request& old) const;

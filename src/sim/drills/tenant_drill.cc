@@ -159,6 +159,14 @@ void TenantDrill::check_full_queue() {
   invariant_ = "the ceiling holds";
   expect(any(kQueueTenant), record(kDrillValueBytes), "OOM");
   expect(any(kQueueTenant), script(kDrillValueBytes), "OOM");
+  invariant_ = "a job is handed out only while its outcome fits";
+  alter(kQueueTenant, fmt::to_string(kLimitBytes / 2), "noeviction");
+  caller_.run_for(kLimitReportTime);
+  if (!caller_.insist(any(kQueueTenant), {"BLPOP", "jobs", "0.01"}).is_nil()) {
+    cluster_.fail(Failure::kSafety, invariant_, "BLPOP does not wait beyond the reserve");
+  }
+  alter(kQueueTenant, fmt::to_string(kLimitBytes), "noeviction");
+  caller_.run_for(kLimitReportTime);
   invariant_ = "a refusal sees the deletions before it";
   for (const auto node : cluster_.nodes_in_service()) {
     expect(any(kQueueTenant), {"FLUSHDB"});

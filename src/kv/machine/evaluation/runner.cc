@@ -108,7 +108,7 @@ Effects Runner::evaluate(const Command& command, const Command& outermost, Versi
   script_undo_ = nullptr;
   growth_refusal_.reset();
   if (limits_growth(outermost) && within_limits()) {
-    growth_refusal_ = check_growth(command, outermost.has(kUsesReserve) ? kCeilingPercent : 100);
+    growth_refusal_ = check_growth(command, outermost.has(kUsesReserve));
     failure_ = growth_refusal_;
   }
   if (!within_limits()) {
@@ -368,14 +368,14 @@ bool Runner::within_limits() {
 }
 
 // A write that begins below the limit runs whatever its size, and so does one that adds nothing.
-std::optional<Error> Runner::check_growth(const Command& command, unsigned percent) const {
+std::optional<Error> Runner::check_growth(const Command& command, bool uses_reserve) const {
   const auto& refusal_at = state_.options.memory_refusal;
   const auto partition = state_.scripts.partition;
   if (!refusal_at || table_->logical_bytes() <= logical_bytes_before_ ||
-      !refusal_at(partition, logical_bytes_before_, 100)) {
+      !refusal_at(partition, logical_bytes_before_, false)) {
     return std::nullopt;
   }
-  auto refusal = refusal_at(partition, table_->logical_bytes(), percent);
+  auto refusal = refusal_at(partition, table_->logical_bytes(), uses_reserve);
   if (refusal && is_transaction(command.op)) {
     return discarded_because_of(*refusal);
   }

@@ -58,7 +58,7 @@ class Runner {
   bool fetch(const std::vector<ColdRow>& rows);
   // Sets `failure_` if the command has passed a limit. Returns whether it may go on.
   bool within_limits();
-  std::optional<Error> check_growth(const Command& command, unsigned percent) const;
+  std::optional<Error> check_growth(const Command& command, bool uses_reserve) const;
   std::size_t memory_bytes() const { return table_->memory_bytes() + table_->undo_bytes(); }
 
   Machine::State& state_;

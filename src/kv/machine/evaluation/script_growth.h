@@ -9,9 +9,8 @@
 #include <set>
 #include <span>
 
-#include "kv/base/options.h"
+#include "kv/base/job_shape.h"
 #include "kv/storage/table.h"
-#include "model/calls.h"
 
 namespace kvorum::kv {
 
@@ -35,11 +34,18 @@ class ScriptGrowth {
     begins_by_taking_ = !write.has(cmd::kDenyOom) || write.behavior.growth == cmd::Growth::kMove;
   }
   void after_call(const Command& call, const Table& table) {
-    const auto& behavior = cmd::spec_of(call).behavior;
+    const auto& spec = cmd::spec_of(call);
+    const auto& behavior = spec.behavior;
+    const bool has_changed = table.digest() != last_digest_;
     const bool has_removed =
         behavior.frees == cmd::Frees::kYes && table.logical_bytes() < last_bytes_;
-    const bool has_moved = behavior.growth == cmd::Growth::kMove && table.digest() != last_digest_;
+    const bool has_moved = behavior.growth == cmd::Growth::kMove && has_changed;
     has_consumed_ = has_consumed_ || has_removed || has_moved;
+    // Sidekiq takes a due job from the only key of its script.
+    const bool takes_due_job = has_removed && spec.name == "zrem" && declared_.size() == 1;
+    takes_job_ = takes_job_ || (has_changed && is_pop(spec)) || takes_due_job;
+    has_pushed_ = has_pushed_ || is_push(spec);
+    has_appended_ = has_appended_ || spec.name == "xadd";
     if (const auto* row = call.op == Op::kSet ? table.find(call.args[0]) : nullptr) {
       has_lease_ = has_lease_ || table.deadline(*row).has_value();
     }
@@ -51,7 +57,18 @@ class ScriptGrowth {
   bool has_added_keys(const Table& table, std::size_t above_bytes = 0) const {
     return table.size() > keys_before_ && table.key_bytes() > key_bytes_before_ + above_bytes;
   }
-  bool has_added_data(const Table& table) const { return table.logical_bytes() > bytes_before_; }
+  ScriptEffect effect(const Table& table, bool is_at_maxmemory) const {
+    using enum Writer;
+    const bool adds_keys = has_added_keys(table);
+    // BullMQ appends an event when it enqueues a job, but also when it updates one.
+    const bool enqueues = has_pushed_ || (has_appended_ && adds_keys);
+    const auto writer = enqueues ? kProducer : adds_keys ? kOther : kBookkeeper;
+    return {begins_by_taking_ || is_consumer(table) ? kConsumer : writer, takes_job_, adds_keys,
+            table.logical_bytes() > bytes_before_,
+            is_at_maxmemory ? std::optional(table.logical_bytes()) : std::nullopt};
+  }
+
+ private:
   // Whether it behaves like a queue's worker: it takes a job, or it takes a lease on existing data
   // and creates only declared keys, as in a check for stalled jobs.
   bool is_consumer(const Table& table) const {
@@ -59,16 +76,6 @@ class ScriptGrowth {
            (has_lease_ && declared_before_ > 0 &&
             table.size() - count_declared(table) <= keys_before_ - declared_before_);
   }
-  // How far it may fill a keyspace that was at its own limit, in percent of that.
-  unsigned allowed_percent(const Table& table) const {
-    constexpr unsigned kUpdatePercent = 101;  // pausing a queue sets a flag and appends an event
-    if (begins_by_taking_ || is_consumer(table)) {
-      return kCeilingPercent;
-    }
-    return has_added_keys(table) ? 100 : kUpdatePercent;
-  }
-
- private:
   std::size_t count_declared(const Table& table) const {
     return static_cast<std::size_t>(std::ranges::count_if(
         declared_, [&table](ByteView key) { return table.find(key) != nullptr; }));
@@ -84,6 +91,9 @@ class ScriptGrowth {
   bool begins_by_taking_ = false;
   bool has_consumed_ = false;
   bool has_lease_ = false;
+  bool takes_job_ = false;
+  bool has_pushed_ = false;
+  bool has_appended_ = false;
 };
 
 }  // namespace kvorum::kv

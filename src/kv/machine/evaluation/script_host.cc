@@ -210,11 +210,8 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     sorted_keys_.assign(declared_keys_.begin(), declared_keys_.end());
     std::ranges::sort(sorted_keys_);
   }
-  if (options.key_refusal && may_write_) {
-    if (auto refusal = options.key_refusal(scripts_.partition)) {
-      key_refusal_ = std::move(refusal);
-      growth_.emplace(*runner_.table_, declared_keys_);
-    }
+  if (may_write_ && options.is_limit_reached && options.is_limit_reached()) {
+    growth_.emplace(*runner_.table_, declared_keys_);
   }
   runner_.supervisor_.set_script(&command_);
   auto outcome = script::run({source.id, source.text, source.function, args.first(keys),
@@ -222,7 +219,10 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
                              memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
   if (outcome.end == script::End::kReplied) {
-    auto refusal = growth_ ? growth_refusal() : std::nullopt;
+    auto refusal = growth_
+                       ? options.script_refusal(scripts_.partition,
+                                                growth_->effect(*runner_.table_, is_at_maxmemory_))
+                       : std::nullopt;
     if (!refusal) {
       return {};
     }
@@ -259,37 +259,20 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
-std::optional<Error> ScriptHost::memory_refusal(std::uint64_t partition_bytes,
-                                                unsigned percent) const {
-  const auto& check = runner_.state_.options.memory_refusal;
-  return check ? check(scripts_.partition, partition_bytes, percent) : std::nullopt;
-}
-
-// The shared limit has the bare error of Redis, and raises it where Redis does.
+// A keyspace without a reserve gets the bare error of Redis, which is raised where Redis does.
 std::optional<Error> ScriptHost::check_maxmemory(const cmd::CommandSpec* first_write) {
-  auto refusal = memory_refusal(runner_.logical_bytes_before_, 100);
+  const auto& check = runner_.state_.options.memory_refusal;
+  auto refusal =
+      check ? check(scripts_.partition, runner_.logical_bytes_before_, false) : std::nullopt;
   if (!refusal || refusal->detail.empty()) {
     return first_write == nullptr || first_write->has(cmd::kDenyOom) ? refusal : std::nullopt;
   }
-  is_at_own_limit_ = true;
+  is_at_maxmemory_ = true;
   growth_.emplace(*runner_.table_, declared_keys_);
   if (first_write != nullptr) {
     growth_->before_first_write(*first_write);
   }
   return std::nullopt;
-}
-
-std::optional<Error> ScriptHost::growth_refusal() const {
-  const auto& table = *runner_.table_;
-  if (key_refusal_ && growth_->has_added_keys(table) &&
-      !(key_refusal_->spares_consumers && growth_->is_consumer(table))) {
-    return key_refusal_->error;
-  }
-  if (!is_at_own_limit_ || !growth_->has_added_data(table) ||
-      KVORUM_MUTANT(kScriptIgnoresCeiling)) {
-    return std::nullopt;
-  }
-  return memory_refusal(table.logical_bytes(), growth_->allowed_percent(table));
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.
@@ -388,8 +371,8 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     }
     if (growth_) {
       growth_->after_call(*command, *runner_.table_);
-      if (key_refusal_ && growth_->has_added_keys(*runner_.table_, ScriptGrowth::kMaxKeyBytes)) {
-        interruption_ = key_refusal_->error;
+      if (!interruption_ && growth_->has_added_keys(*runner_.table_, ScriptGrowth::kMaxKeyBytes)) {
+        interruption_ = runner_.state_.options.key_refusal(scripts_.partition);
       }
     }
   }

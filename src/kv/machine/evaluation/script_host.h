@@ -32,11 +32,9 @@ class ScriptHost final : private script::Host {
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
-  std::optional<Error> memory_refusal(std::uint64_t partition_bytes, unsigned percent) const;
-  // At maxmemory, refuses the script or leaves the decision to growth_refusal().
+  // At maxmemory, refuses the script or leaves the decision to Options::script_refusal.
   // `first_write` is null for a script with a shebang line.
   std::optional<Error> check_maxmemory(const cmd::CommandSpec* first_write);
-  std::optional<Error> growth_refusal() const;
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);
@@ -70,9 +68,8 @@ class ScriptHost final : private script::Host {
   std::span<const ByteView> declared_keys_;
   ScriptReadObserver* read_observer_ = nullptr;
   std::vector<ByteView> sorted_keys_;   // the declared ones, if there is an observer
-  std::optional<ScriptGrowth> growth_;  // only at one of these limits:
-  std::optional<KeyRefusal> key_refusal_;
-  bool is_at_own_limit_ = false;
+  std::optional<ScriptGrowth> growth_;  // only at a limit
+  bool is_at_maxmemory_ = false;
   bool ignores_maxmemory_ = false;  // as in Redis, also once the script has written
 };
 

@@ -106,6 +106,19 @@ bool DiskBudget::accepts(const Command& command) const {
   return !is_restricted_ || (!queue_.is_stalled() && frees_space(command));
 }
 
+// Another program can take the whole reserve at once, so its last part reaches much further.
+bool DiskBudget::has_used(unsigned percent) const {
+  return known_.low &&
+         (percent < kWholeReserve ? reserve_used(known_.needed, known_.missing) >= percent
+                                  : known_.missing >= known_.needed / 2);
+}
+
+bool DiskBudget::take(const ReserveClaim& claim) {
+  const bool fits = !queue_.is_stalled() && !has_used(claim.percent) && reserve(claim.bytes);
+  known_.missing += fits ? claim.bytes : 0;
+  return fits;
+}
+
 Error DiskBudget::refusal() const {
   return queue_.is_stalled() ? dynamo::stalled_disk_error(runtime_.self())
                              : Error{ErrorCode::kDiskFull, {}};

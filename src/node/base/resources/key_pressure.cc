@@ -27,8 +27,7 @@ KeyAdmission admission_under(const KeyPressure& pressure, bool is_largest) {
   if (pressure.evicts || excess < allowed + pressure.surplus) {
     return KeyAdmission::kWait;
   }
-  const bool is_exhausted = excess >= 2 * reserve || (is_largest && pressure.overshoot >= reserve);
-  return is_exhausted ? KeyAdmission::kRefused : KeyAdmission::kOnlyConsumers;
+  return KeyAdmission::kRefused;
 }
 
 }  // namespace
@@ -43,9 +42,18 @@ KeyAdmission KeyPressure::admission(KeyspaceId keyspace) const {
   return std::max(own, admission_under(*this, is_largest(keyspace)));
 }
 
+unsigned KeyPressure::workers_reserve_used(bool of_largest) const {
+  const auto beyond_others = used - std::min(used, limit + reserve());
+  return reserve_used(limit, std::max(beyond_others, of_largest ? overshoot : 0));
+}
+
 bool KeyPressure::has_same_effect(const KeyPressure& other) const {
-  return admission_under(*this, true) == admission_under(other, true) &&
-         admission_under(*this, false) == admission_under(other, false) &&
+  const auto is_same_for = [&](bool of_largest) {
+    return admission_under(*this, of_largest) == admission_under(other, of_largest) &&
+           (!is_full() ||
+            workers_reserve_used(of_largest) / 10 == other.workers_reserve_used(of_largest) / 10);
+  };
+  return is_same_for(true) && is_same_for(false) &&
          (!is_full() ||
           (largest == other.largest && awaited == other.awaited && waiting == other.waiting));
 }

@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "model/cluster/peer_command.h"
+#include "node/base/resources/reserve.h"
 
 namespace kvorum::node {
 
@@ -19,9 +20,8 @@ inline constexpr std::uint64_t kKeyEvictionStartPercent = 96;
 // In ascending severity.
 enum class KeyAdmission : std::uint8_t {
   kOpen,
-  kWait,           // for eviction
-  kOnlyConsumers,  // see kv::KeyRefusal
-  kRefused,
+  kWait,     // for eviction
+  kRefused,  // except to workers
 };
 
 struct KeyPressure {
@@ -40,11 +40,13 @@ struct KeyPressure {
   std::vector<KeyspaceId> waiting = {};
   std::uint64_t surplus = 0;
 
-  std::uint64_t reserve() const { return limit / 10; }
+  std::uint64_t reserve() const { return reserve_of(limit); }
   bool is_full() const { return limit != 0 && used >= limit; }
   bool is_half_full() const { return limit != 0 && used >= limit / 2; }
   bool is_largest(KeyspaceId keyspace) const;
   KeyAdmission admission(KeyspaceId keyspace) const;
+  // Of the workers' reserve, in percent. That of the smaller keyspaces follows their own reserve.
+  unsigned workers_reserve_used(bool of_largest) const;
   // Whether the two differ only in sizes.
   bool has_same_effect(const KeyPressure& other) const;
 

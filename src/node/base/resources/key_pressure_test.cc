@@ -40,10 +40,14 @@ struct KeyPressureTest : testing::Test {
 
 TEST_F(KeyPressureTest, OthersContinueForATenthOfTheLimit) {
   EXPECT_EQ(admissions({899, 100}), std::vector({kOpen, kOpen}));
-  EXPECT_EQ(admissions({900, 100}), std::vector({kOnlyConsumers, kOpen}));
-  EXPECT_EQ(admissions({900, 199}), std::vector({kOnlyConsumers, kOpen}));
-  EXPECT_EQ(admissions({900, 200}), std::vector({kOnlyConsumers, kOnlyConsumers}));
-  EXPECT_EQ(admissions({900, 300}), std::vector({kRefused, kRefused}));
+  EXPECT_EQ(admissions({900, 100}), std::vector({kRefused, kOpen}));
+  EXPECT_EQ(admissions({900, 199}), std::vector({kRefused, kOpen}));
+  EXPECT_EQ(admissions({900, 200}), std::vector({kRefused, kRefused}));
+  EXPECT_EQ(pressure.workers_reserve_used(true), 0U);
+  admissions({900, 270});
+  EXPECT_EQ(pressure.workers_reserve_used(false), 70U);
+  admissions({900, 300});
+  EXPECT_EQ(pressure.workers_reserve_used(true), kWholeReserve);
   EXPECT_EQ(admissions({600, 300}), std::vector({kOpen, kOpen}));
 }
 
@@ -55,8 +59,8 @@ TEST_F(KeyPressureTest, TheLargestCannotTakeTheReserve) {
 }
 
 TEST_F(KeyPressureTest, AnOvertakenKeyspaceStaysRefused) {
-  EXPECT_EQ(admissions({500, 490, 10}), std::vector({kOnlyConsumers, kOpen, kOpen}));
-  EXPECT_EQ(admissions({500, 505, 10}), std::vector({kOnlyConsumers, kOnlyConsumers, kOpen}));
+  EXPECT_EQ(admissions({500, 490, 10}), std::vector({kRefused, kOpen, kOpen}));
+  EXPECT_EQ(admissions({500, 505, 10}), std::vector({kRefused, kRefused, kOpen}));
 }
 
 TEST_F(KeyPressureTest, TheLargestEvicts) {
@@ -65,7 +69,7 @@ TEST_F(KeyPressureTest, TheLargestEvicts) {
   EXPECT_EQ(to_evict(0), 20U);
   EXPECT_EQ(admissions({900, 100}), std::vector({kWait, kOpen}));
   EXPECT_EQ(admissions({2000, 100}), std::vector({kWait, kWait}));
-  EXPECT_EQ(admissions({100, 900}), std::vector({kOpen, kOnlyConsumers}));
+  EXPECT_EQ(admissions({100, 900}), std::vector({kOpen, kRefused}));
   EXPECT_EQ(to_evict(0), 0U);
 }
 
@@ -77,7 +81,7 @@ TEST_F(KeyPressureTest, ASmallerCacheEvictsOnlyItsOwnGrowth) {
   EXPECT_EQ(to_evict(2), 0U);
   EXPECT_EQ(admissions({600, 350, 65}), std::vector({kWait, kWait, kOpen}));
   EXPECT_EQ(admissions({600, 500, 65}), std::vector({kWait, kWait, kWait}));
-  EXPECT_EQ(admissions({650, 315, 65}), std::vector({kOnlyConsumers, kOpen, kOpen}));
+  EXPECT_EQ(admissions({650, 315, 65}), std::vector({kRefused, kOpen, kOpen}));
   EXPECT_TRUE(assessor.evictions().empty());
 }
 
@@ -86,7 +90,7 @@ TEST_F(KeyPressureTest, NobodyWaitsForAStuckCache) {
   admissions({600, 360});
   EXPECT_EQ(admissions({600, 420}), std::vector({kWait, kWait}));
   now += 1s;
-  EXPECT_EQ(admissions({600, 420}), std::vector({kOnlyConsumers, kOpen}));
+  EXPECT_EQ(admissions({600, 420}), std::vector({kRefused, kOpen}));
   EXPECT_EQ(to_evict(1), 40U);
   EXPECT_EQ(admissions({600, 410}), std::vector({kWait, kWait}));
 }

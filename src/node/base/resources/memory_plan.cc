@@ -5,7 +5,7 @@ namespace {
 
 constexpr std::size_t kPlanMiB = std::size_t{1} << 20;
 // What even the smallest busy node needs besides its data.
-constexpr std::size_t kBesideDataBytes = 192 * kPlanMiB;
+constexpr std::size_t kBesideDataBytes = 256 * kPlanMiB;
 // A small budget on a large machine still allows a union of a million members, and many clients.
 constexpr std::size_t kOrdinaryCommandBytes = 256 * kPlanMiB;
 constexpr std::size_t kOrdinaryClientBytes = 128 * kPlanMiB;

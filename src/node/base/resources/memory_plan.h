@@ -34,8 +34,11 @@ struct MemoryPlan {
   // The program, its threads, the store, the log cache, and the logs and tables above.
   constexpr std::size_t fixed_bytes() const {
     constexpr std::size_t kProgramBytes = std::size_t{48} << 20;
-    return kProgramBytes + 4 * memtable_bytes * static_cast<std::size_t>(memtables) +
-           log_cache_bytes + kSlowLogBytes + kAclLogBytes + kAdvisorBytes;
+    // For the moments in which a large reply, a script and a checkpoint coincide.
+    constexpr std::size_t kHeadroomBytes = std::size_t{48} << 20;
+    return kProgramBytes + kHeadroomBytes +
+           4 * memtable_bytes * static_cast<std::size_t>(memtables) + log_cache_bytes +
+           kSlowLogBytes + kAclLogBytes + kAdvisorBytes;
   }
 };
 

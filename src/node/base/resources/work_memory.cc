@@ -91,6 +91,7 @@ bool WorkMemory::Item::may_run() {
   if (std::ranges::find(queue, this) == queue.end()) {
     queue.push_back(this);
   }
+  memory_.held_back_ += queue.front() == this ? 0U : 1U;
   return queue.front() == this;
 }
 

@@ -121,6 +121,8 @@ class WorkMemory {
   std::size_t small_write_bytes() const { return kWriteFactor * small_bytes_; }
   // What is allocated. Reservations that are not used yet do not count.
   std::size_t used() const { return charged_ + unqueued_bytes(); }
+  // How often may_run() was false.
+  std::uint64_t held_back() const { return held_back_; }
   bool has_waiters() const { return !waiters_.empty(); }
   // Whether no request or task holds or awaits memory.
   bool is_idle() const {
@@ -162,6 +164,7 @@ class WorkMemory {
   Item* overdrawn_ = nullptr;   // a command or a script
   Item* overdrawn_fetch_ = nullptr;
   std::vector<const Item*> run_queue_;
+  std::uint64_t held_back_ = 0;
   std::uint64_t last_ticket_ = 0;
   bool has_progressed_ = false;  // since the last drain()
   Instant progressed_at_;

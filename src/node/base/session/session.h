@@ -158,8 +158,7 @@ struct Session {
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
   bool has_popped = false;   // its last blocking command was forwarded, and returned an element
-  bool has_due_job =
-      false;  // it may have taken one, and not pushed it (node/features/eviction/queue_reserve.h)
+  bool holds_job = false;    // it has removed from a list or sorted set, and not pushed since
   Move move = Move::kNone;
   Sender sender = Sender::kConnected;
   std::unique_ptr<PortFilter> port_filter;

@@ -63,6 +63,8 @@ Admission::Admission(const Deps& deps)
       busy(deps.partitions, deps.scripts, deps.cluster.keyspaces),
       key_limit({deps.runtime, deps.memory, deps.partitions, deps.cluster, deps.groups,
                  deps.leaderless.replica, deps.eviction}),
+      workers({deps.runtime, deps.cluster.metadata, deps.partitions, deps.disk, key_limit,
+               deps.eviction.limit}),
       once_room(deps.runtime, deps.partitions, deps.cluster.metadata),
       permits({deps.runtime, deps.sessions, deps.partitions, deps.cluster, deps.disk, deps.memory,
                deps.leaderless.coordinator}),
@@ -139,13 +141,14 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
       }
       break;
     case WriteLimit::kDisk:
-      if (writes && !deps_.disk.accepts(*command)) {
+      if (writes && !fits_disk(candidate)) {
         return refusal_verdict(deps_.disk.refusal());
       }
       break;
     case WriteLimit::kKeyLimit:
       if (writes) {
-        return verdict_from(key_limit.admit(*keyspace, *command));
+        return verdict_from(
+            key_limit.admit(*keyspace, *command, [&] { return workers.claim(session, *command); }));
       }
       break;
     case WriteLimit::kPermits:
@@ -154,13 +157,31 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
   return {};
 }
 
+// A blocking pop waits while workers are paused. A replica with room is better than the reserve.
+bool Admission::fits_disk(const Candidate& candidate) const {
+  auto& disk = deps_.disk;
+  const auto& write = *candidate.command;
+  if (candidate.stage == Stage::kOffer) {
+    return disk.accepts(write) && !may_block(write);
+  }
+  return disk.accepts(write) || (may_block(write) && !disk.queue().is_stalled()) ||
+         disk.take(workers.claim(candidate.session, write));
+}
+
 Admission::Verdict Admission::ask_maxmemory(const Candidate& candidate, const Subject& subject) {
   auto& limit = deps_.eviction.limit;
   const auto& session = candidate.session;
+  const auto claim = [&] {
+    const auto& pool = limit.pool_of(session.keyspace);
+    return candidate.stage == Stage::kArrival
+               ? workers.claim(session, *subject.row, subject.inner, pool)
+               : workers.claim(session, *candidate.command, &pool);
+  };
   if (candidate.stage == Stage::kArrival) {
-    return verdict_from(limit.admit(session, *subject.row, *candidate.call, candidate.arrived));
+    return verdict_from(
+        limit.admit(session, *subject.row, *candidate.call, candidate.arrived, std::cref(claim)));
   }
-  auto proceeds = limit.admit(session, *candidate.command, candidate.arrived);
+  auto proceeds = limit.admit(session, *candidate.command, candidate.arrived, std::cref(claim));
   if (!proceeds) {
     return refusal_verdict(std::move(proceeds.error()));
   }
@@ -173,10 +194,27 @@ Error Admission::timeout_error(const Session& lane, const Command& command) cons
              : deps_.eviction.limit.refusal(lane.keyspace);
 }
 
+void Admission::grant_reserve(const Session& session, Command& write) const {
+  const auto& pool = deps_.eviction.limit.pool_of(session.keyspace);
+  if (pool.total().bytes < pool.full_at(workers.claim(session, write, &pool).percent)) {
+    write.flags |= kUsesReserve;
+  }
+}
+
 void Admission::limit_scripts(kv::Options& options) const {
-  options.key_refusal = std::bind_front(&KeyLimit::script_refusal, &key_limit);
-  options.memory_refusal = [&limit = deps_.eviction.limit](auto... args) {
-    return limit.is_on() ? limit.script_refusal(args...) : std::nullopt;
+  options.is_limit_reached = [this] { return key_limit.is_reached() || deps_.disk.is_low(); };
+  options.script_refusal = std::bind_front(&Workers::script_refusal, &workers);
+  options.key_refusal = [this](PartitionId id) { return key_limit.refusal_at(id, 0); };
+  options.memory_refusal = [this](PartitionId id, std::uint64_t bytes, bool uses_reserve) {
+    const auto& limit = deps_.eviction.limit;
+    auto refusal = limit.is_on() ? limit.refusal_at(id, bytes, uses_reserve ? kWholeReserve : 0)
+                                 : std::nullopt;
+    // Scripts may compare the whole text with that of Redis.
+    if (refusal &&
+        !workers.has_reserve(*deps_.cluster.metadata.keyspace_of(id), limit.pool_of(id))) {
+      refusal->detail.clear();
+    }
+    return refusal;
   };
   options.once_refusal = [this](PartitionId id, ClientId client) {
     const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);

@@ -15,6 +15,7 @@
 #include "node/features/admission/key_limit.h"
 #include "node/features/admission/limits.h"
 #include "node/features/admission/once_room.h"
+#include "node/features/admission/workers.h"
 #include "node/features/admission/write_permits.h"
 #include "node/features/eviction/module.h"
 #include "node/replication/leaderless/module.h"
@@ -29,7 +30,7 @@ class Admission {
   struct Deps {
     Runtime& runtime;
     Sessions& sessions;
-    const DiskBudget& disk;
+    DiskBudget& disk;
     MemoryBudget& memory;
     Partitions& partitions;
     ClusterModule& cluster;
@@ -73,12 +74,15 @@ class Admission {
   Verdict decide(const Candidate& candidate);
   // For a command that has waited at kHost for the request timeout.
   Error timeout_error(const Session& lane, const Command& command) const;
+  // After MemoryLimit::on_dispatched() has left the check of a write to its leader.
+  void grant_reserve(const Session& session, Command& write) const;
   // What a script adds is known only while it runs, so the state machine asks for these limits.
   void limit_scripts(kv::Options& options) const;
 
   ClientPause pause;
   BusyScripts busy;
   KeyLimit key_limit;
+  Workers workers;
   OnceRoom once_room;
   WritePermits permits;
 
@@ -120,6 +124,7 @@ class Admission {
   }
   // For a limit that is active.
   Verdict ask(WriteLimit limit, const Candidate& candidate, const Subject& subject);
+  bool fits_disk(const Candidate& candidate) const;
   Verdict ask_maxmemory(const Candidate& candidate, const Subject& subject);
 
   Deps deps_;

@@ -105,10 +105,11 @@ void KeyLimit::on_refreshed() {
 KeyLimit::Verdict KeyLimit::verdict_on(const Keyspace& keyspace, PartitionId id) const {
   Verdict worst;
   for (const auto& [node, pressure] : monitor_.full_nodes()) {
-    if (const auto admission = pressure.admission(keyspace.id);
-        admission > worst.admission &&
+    if (const Verdict one{pressure.admission(keyspace.id),
+                          pressure.workers_reserve_used(pressure.is_largest(keyspace.id)), node};
+        one.admission != KeyAdmission::kOpen && one.severity() > worst.severity() &&
         (monitor_.has_replica(node, keyspace, id) || KVORUM_MUTANT(kKeyLimitOfAnyNode))) {
-      worst = {admission, node};
+      worst = one;
     }
   }
   return worst;
@@ -126,7 +127,8 @@ Error KeyLimit::refusal(const Keyspace& keyspace, NodeId node) const {
                       key_limit_remedy(pressure, largest))};
 }
 
-Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write) const {
+Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write,
+                             const std::function<ReserveClaim()>& claim) const {
   if (std::ranges::none_of(monitor_.full_nodes(), [&](const auto& full) {
         return full.second.admission(keyspace.id) > KeyAdmission::kWait;
       })) {
@@ -134,12 +136,12 @@ Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write) con
   }
   KeyChanges changes;
   changes.add(write);
-  NodeId full;
+  Verdict full;
   std::size_t added = 0;
   for (const auto key : changes.written) {
     const auto verdict = verdict_on(keyspace, keyspace.partition_of(slot_of(key)));
     if (verdict.admission > KeyAdmission::kWait && !has_key(keyspace, key)) {
-      full = verdict.node;
+      full = verdict.severity() > full.severity() ? verdict : full;
       added += kv::Table::kKeyOverhead + key.size();
     }
   }
@@ -153,7 +155,9 @@ Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write) con
       freed += kv::Table::kKeyOverhead + key.size();
     }
   }
-  return added <= freed ? Result<void>() : tl::unexpected(refusal(keyspace, full));
+  return added <= freed || full.reserve_used < claim().percent
+             ? Result<void>()
+             : tl::unexpected(refusal(keyspace, full.node));
 }
 
 RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,
@@ -181,16 +185,12 @@ RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,
       args, [error = refusal(keyspace, verdict.node)] { return error; }, must_wait);
 }
 
-std::optional<kv::KeyRefusal> KeyLimit::script_refusal(PartitionId id) const {
+std::optional<Error> KeyLimit::refusal_at(PartitionId id, unsigned percent) const {
   const auto* keyspace = is_reached_ ? deps_.cluster.metadata.keyspace_of(id) : nullptr;
-  if (keyspace == nullptr || KVORUM_MUTANT(kScriptIgnoresKeyLimit)) {
-    return std::nullopt;
-  }
-  const auto [admission, node] = verdict_on(*keyspace, id);
-  if (admission <= KeyAdmission::kWait) {
-    return std::nullopt;
-  }
-  return kv::KeyRefusal{refusal(*keyspace, node), admission == KeyAdmission::kOnlyConsumers};
+  const auto verdict = keyspace != nullptr ? verdict_on(*keyspace, id) : Verdict();
+  return verdict.admission == KeyAdmission::kRefused && verdict.reserve_used >= percent
+             ? std::optional(refusal(*keyspace, verdict.node))
+             : std::nullopt;
 }
 
 // A new keyspace begins on all nodes.

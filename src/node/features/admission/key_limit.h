@@ -2,9 +2,9 @@
 // limit for keys.
 #pragma once
 
+#include <functional>
 #include <optional>
 
-#include "kv/base/key_refusal.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
 #include "node/base/session/command_gate.h"
@@ -19,13 +19,14 @@ class KeyLimit {
 
   // Whether any node is at its limit.
   bool is_reached() const { return is_reached_; }
-  Result<void> admit(const Keyspace& keyspace, const Command& write) const;
+  Result<void> admit(const Keyspace& keyspace, const Command& write,
+                     const std::function<ReserveClaim()>& claim) const;
   // The request that holds the command until keys are evicted, or null. `spec` and `inner` are of
   // the command without its prefixes.
   RequestPtr admit(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
                    Args inner, Args args);
-  // For the node that runs a script.
-  std::optional<kv::KeyRefusal> script_refusal(PartitionId id) const;
+  // The error if new keys are refused, and so many percent of the workers' reserve are used.
+  std::optional<Error> refusal_at(PartitionId id, unsigned percent) const;
 
   const KeyMonitor& monitor() const { return monitor_; }
   void drain() {
@@ -37,7 +38,10 @@ class KeyLimit {
  private:
   struct Verdict {
     KeyAdmission admission = KeyAdmission::kOpen;
+    unsigned reserve_used = 0;
     NodeId node = {};
+
+    auto severity() const { return std::pair(admission, reserve_used); }
   };
 
   void on_refreshed();

@@ -16,6 +16,8 @@ namespace {
 // Longer timeouts would overflow Instant, and mean none.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::years(100);
 
+constexpr Duration kPauseCheckInterval = 100ms;
+
 // As Waiter::deferred_bytes: the pop waits for its partition's lock.
 constexpr std::size_t kUnmeasuredPop = SIZE_MAX;
 
@@ -105,7 +107,7 @@ bool Waiters::may_extend(const Waiter& waiter) const {
   return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
          !waiter.source && !waiter.error && !stopping_ && waiter.deferred_bytes == 0 &&
          waiter.seals == outbox.seals() && waiter.open_commands == outbox.open_commands() &&
-         waiter.command->pop_form();
+         waiter.command->pop_form() && !is_paused_(waiter.partition);
 }
 
 std::size_t Waiters::count_pops(Partition& replica, const Demand& demand,
@@ -249,7 +251,7 @@ bool Waiters::has_backlog(const Waiter& waiter) const {
 }
 
 void Waiters::enqueue(const Waiter& waiter) {
-  if (!waiter.is_suspended) {
+  if (!waiter.is_suspended && !waiter.is_paused) {
     deps_.scheduler.add(waiter.partition, waiter.id, waiter.command->demand(), waiter.arrived);
   }
 }
@@ -305,7 +307,8 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
 }
 
 void Waiters::block(Waiter& waiter) {
-  const std::chrono::milliseconds retry(waiter.command->retry_ms());
+  const Duration retry = waiter.is_paused ? kPauseCheckInterval
+                                          : std::chrono::milliseconds(waiter.command->retry_ms());
   const Instant retry_at = retry > 0ms ? deps_.runtime.now().mono + retry : Instant::max();
   if (waiter.origin != nullptr) {
     waiter.origin->on_blocked(waiter.command->command());
@@ -325,7 +328,7 @@ void Waiters::close(Waiter& waiter) {
 
 void Waiters::on_grant(Waiter& waiter, std::size_t source) {
   if (!waiter.is_waiting() || waiter.phase == Waiter::Phase::kAsking || stopping_ ||
-      source >= waiter.command->demand().sources.size()) {
+      waiter.is_paused || source >= waiter.command->demand().sources.size()) {
     return;
   }
   if (const auto allowed = authorize(waiter); !allowed) {
@@ -376,6 +379,11 @@ void Waiters::request_pop(Waiter& waiter, std::optional<std::size_t> source) {
 void Waiters::pop(Waiter& waiter) {
   CHECK(waiter.is_waiting() && waiter.reply.empty(),
         "a second pop would lose the first one's elements");
+  waiter.is_paused = !waiter.is_pipelined && is_paused_(waiter.partition);
+  if (waiter.is_paused) {
+    deps_.scheduler.remove(waiter.partition, waiter.id);
+    return block(waiter);
+  }
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
   auto& replica = *waiter.replica;
   const auto command = pop_command(waiter);
@@ -452,6 +460,17 @@ void Waiters::on_written(Waiter& waiter) {
 void Waiters::on_timer(Waiter& waiter) {
   if (deps_.partitions.find(waiter.partition) == nullptr) {
     erase(waiter);  // its keyspace was dropped, which has ended the request
+  } else if (waiter.phase == Waiter::Phase::kBlocked && waiter.is_paused) {
+    waiter.is_paused = is_paused_(waiter.partition);
+    if (waiter.timer >= waiter.deadline) {
+      finish(waiter);
+    } else if (waiter.is_paused) {
+      enter(waiter, waiter.phase,
+            std::min(waiter.deadline, deps_.runtime.now().mono + kPauseCheckInterval));
+    } else {
+      enqueue(waiter);
+      confirm(waiter);
+    }
   } else if (waiter.phase == Waiter::Phase::kBlocked && waiter.timer < waiter.deadline) {
     const auto allowed = authorize(waiter);  // it is time for a retry
     allowed ? confirm(waiter) : finish(waiter, allowed.error());

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -59,6 +60,7 @@ struct Waiter {
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
+  bool is_paused = false;     // the same, because a job's outcome could not be stored
   std::optional<std::size_t> source;  // that its next pop is restricted to
 
   // Of a pop with a large reply, in Phase::kPopping and while it has `conn`.
@@ -97,6 +99,11 @@ class Waiters final : public WriteListener {
   };
 
   explicit Waiters(const Deps& deps) : deps_(deps) {}
+
+  // While that is true, the pops of a partition wait as if their keys were empty.
+  void pause_while(std::function<bool(PartitionId)> is_paused) {
+    is_paused_ = std::move(is_paused);
+  }
 
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
@@ -160,6 +167,7 @@ class Waiters final : public WriteListener {
   Waiter* find(WaiterId id);
 
   Deps deps_;
+  std::function<bool(PartitionId)> is_paused_ = [](PartitionId) { return false; };
   WaiterId next_id_ = 1;
   // One for each blocked connection, and for each pop that is not delivered yet.
   std::map<WaiterId, Waiter> waiters_;

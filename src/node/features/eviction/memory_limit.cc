@@ -11,7 +11,6 @@
 #include "model/keyspaces/partitions.h"
 #include "model/transaction.h"
 #include "node/base/version.h"
-#include "node/features/eviction/queue_reserve.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -31,14 +30,13 @@ bool adds_data(const MemoryPool& pool, ByteView commands) {
   });
 }
 
-// For a transaction or KV.ONCE. Other writes under KV.ONCE are refused before they are logged.
 bool needs_growth_check(const MemoryPool& pool, const Command& command) {
   if (!is_once(command.op)) {
     return is_transaction(command.op) && adds_data(pool, command.args[1]);
   }
   const auto inner = decoded(command.args[0]);
   return is_transaction(inner.op) ? adds_data(pool, inner.args[1])
-                                  : adds_data(pool, cmd::spec_of(inner)) && reserve_needed(inner);
+                                  : adds_data(pool, cmd::spec_of(inner));
 }
 
 ByteView remedy_for(const MemoryPool& pool) {
@@ -65,10 +63,9 @@ bool has_writes_in_progress(const Session& session) {
 struct MemoryLimit::Write {
   const CommandSpec& spec;
   std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
-  Args args;                       // after the name
   bool is_once;
   Instant arrived;
-  std::function<std::optional<std::uint64_t>()> reserve_needed;
+  const Claim& claim;
 };
 
 MemoryLimit::MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata)
@@ -212,31 +209,9 @@ void MemoryLimit::count_write(Command& command, Request& request) {
     auto& pool = *find(*request.partition);
     if (pool.is_exhausted() && leader_checks_growth(pool) && needs_growth_check(pool, command)) {
       command.flags |= kLimitsGrowth;
-      if (pool.has_reserve() && reserve_needed(command)) {
-        command.flags |= kUsesReserve;
-      }
     }
     pool.on_dispatched(command, request);
     is_reached_ = is_reached_ || pool.is_reached();
-  }
-}
-
-void MemoryLimit::track_due_job(Session& session, const Command& command,
-                                const Request& request) const {
-  if (request.access != Request::Access::kWrite || pool_of(session.keyspace).id() == kSharedPool) {
-    return;
-  }
-  if (request.is_forwarded()) {  // its lane reports what a script took, and passes on a push
-    session.has_due_job |= !is_script(command) && may_take_due_job(command, nullptr);
-    return;
-  }
-  const bool is_local = request.kind == Request::Kind::kOrderedWrite && request.partition;
-  const auto* const replica = is_local ? deps_.partitions.find(*request.partition) : nullptr;
-  const bool has_table = replica != nullptr && !replica->is_locked();
-  if (may_take_due_job(command, has_table ? &replica->machine().table() : nullptr)) {
-    session.has_due_job = true;
-  } else if (is_push(cmd::spec_of(command))) {
-    session.has_due_job = false;
   }
 }
 
@@ -257,15 +232,12 @@ Error MemoryLimit::refusal(KeyspaceId id) const {
                      : "CONFIG SET maxmemory SIZE")};
 }
 
-// Scripts that were written for the shared limit may compare the whole text with that of Redis.
-std::optional<Error> MemoryLimit::script_refusal(PartitionId id, std::uint64_t partition_bytes,
-                                                 unsigned percent) const {
-  const auto& pool = pool_of(id);
-  if (!pool.is_exhausted_at(id, partition_bytes, percent)) {
-    return std::nullopt;
-  }
-  const auto* const owner = pool.id() == kSharedPool ? nullptr : metadata_.keyspace_of(id);
-  return owner != nullptr ? refusal(owner->id) : Error{ErrorCode::kOom, {}};
+std::optional<Error> MemoryLimit::refusal_at(PartitionId id, std::uint64_t partition_bytes,
+                                             unsigned percent) const {
+  const auto* const owner = pool_of(id).is_exhausted_at(id, partition_bytes, percent)
+                                ? metadata_.keyspace_of(id)
+                                : nullptr;
+  return owner != nullptr ? std::optional(refusal(owner->id)) : std::nullopt;
 }
 
 Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
@@ -307,22 +279,18 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
     return Decision::kProceed;
   }
   const bool has_leader_check = leader_checks_growth(pool);
-  if (!write.queued && session.transaction.is_open() && (has_leader_check || pool.has_reserve())) {
+  const auto claim = write.claim();
+  const bool uses_reserve = claim.percent > 0;
+  if (!write.queued && session.transaction.is_open() && (has_leader_check || uses_reserve)) {
     return Decision::kProceed;  // EXEC decides on all its commands
   }
-  const bool pushes_due_job = session.has_due_job && is_push(write.spec) && !write.is_once &&
-                              pool.id() != kSharedPool && !KVORUM_MUTANT(kNoQueueReserve);
-  auto needed = pushes_due_job ? std::optional(PendingWrites::most_stored_by(write.args))
-                               : write.reserve_needed();
-  // Jobs that wait in a sorted set leave 1% of the limit for the pushes of those that are due.
-  if (needed && write.spec.group == cmd::Group::kZset && !write.is_once) {
-    *needed += pool.bytes() / 100;
+  if (uses_reserve && write.spec.has(cmd::kBlocking)) {
+    return Decision::kProceed;  // it waits while workers are paused
   }
-  const bool uses_reserve = pushes_due_job || (needed && pool.has_reserve());
-  const bool fits = uses_reserve && pool.fits_below_ceiling(*needed);
+  const bool fits = pool.fits(claim);
   const bool is_confirmed =
       pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize);
-  if (has_leader_check && (write.queued || (write.is_once && needed))) {
+  if (has_leader_check && (write.queued || write.is_once)) {
     // The leader sees all deletions only in its own partition.
     return fits || is_confirmed || pool.by_partition().size() == 1 ? Decision::kProceed
                                                                    : Decision::kAwaitSize;
@@ -332,7 +300,7 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
       return Decision::kProceed;
     }
     // The writes in flight may be those of producers, which the leader is about to refuse.
-    if (pool.may_fit_after_writes(*needed) &&
+    if (pool.may_fit_after_writes(claim) &&
         deps_.runtime.now().mono - write.arrived < pool.confirmation().timeout()) {
       pool.confirmation().forget(session.id);
       return Decision::kAwaitSize;
@@ -341,7 +309,7 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
   return is_confirmed ? Decision::kRefuse : Decision::kAwaitSize;
 }
 
-// Whether transactions, and a worker's commands under KV.ONCE, are checked by their effect.
+// Whether transactions, and commands under KV.ONCE, are checked by their effect.
 bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
   return pool.id() != kSharedPool && !pool.evicts_any_key();
 }
@@ -358,16 +326,14 @@ bool MemoryLimit::is_decided_by_host(const MemoryPool& pool, const Session& sess
          deps_.partitions.find(partitions.begin()->first) == nullptr;
 }
 
-Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Instant arrived) {
+Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Instant arrived,
+                                const Claim& claim) {
   const bool is_numbered = is_once(command.op);
   const auto unwrapped = is_numbered ? decoded(command.args[0]) : Command();
   const auto& inner = is_numbered ? unwrapped : command;
   const Write write{cmd::spec_of(inner),
                     is_transaction(inner.op) ? std::optional(inner.args[1]) : std::nullopt,
-                    {inner.args.data(), inner.args.size()},
-                    is_numbered,
-                    arrived,
-                    [&] { return reserve_needed(command); }};
+                    is_numbered, arrived, claim};
   const auto decision = decide(lane, write);
   if (decision == Decision::kRefuse) {
     return tl::unexpected(refusal(lane.keyspace, write));
@@ -379,21 +345,12 @@ Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Ins
 }
 
 Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec,
-                                      const Invocation& call, Instant arrived) {
+                                      const Invocation& call, Instant arrived, const Claim& claim) {
   const auto& transaction = session.transaction;
   const bool executes =
       spec.handler == Handler::kExec && transaction.state == Transaction::State::kOpen;
-  const auto args = call.innermost().args;
-  const auto needed = [&] {
-    return executes ? reserve_needed_by_transaction(transaction.commands)
-                    : reserve_needed(spec, args);
-  };
-  const Write write{spec,
-                    executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
-                    args.subspan(1),
-                    call.is_once_write(),
-                    arrived,
-                    std::cref(needed)};
+  const Write write{spec, executes ? std::optional<ByteView>(transaction.commands) : std::nullopt,
+                    call.is_once_write(), arrived, claim};
   const auto decision = decide(session, write);
   if (decision == Decision::kProceed) {
     return nullptr;

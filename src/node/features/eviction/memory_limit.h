@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -20,6 +21,7 @@ namespace kvorum::node {
 class MemoryLimit {
  public:
   using Pools = std::map<PoolId, std::shared_ptr<MemoryPool>>;  // held commands share them
+  using Claim = std::function<ReserveClaim()>;  // asked only when nothing can be evicted
 
   MemoryLimit(const SizeConfirmation::Deps& deps, const Metadata& metadata);
 
@@ -49,24 +51,19 @@ class MemoryLimit {
       count_write(command, request);
     }
   }
-  // Maintains Session::has_due_job.
-  void on_write(Session& session, const Command& command, const Request& request) const {
-    if (is_on_) {
-      track_due_job(session, command, request);
-    }
-  }
   // Whether any pool is at its limit.
   bool is_reached() const { return is_reached_; }
   // For a command in an ordered keyspace while a limit is reached. Returns null to let it
   // proceed, a request that holds it until keys are evicted or the size is confirmed, or the error
   // kOom.
   Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, const Invocation& call,
-                           Instant arrived);
+                           Instant arrived, const Claim& claim);
   // The same for a forwarded command: false if it has to wait.
-  Result<bool> admit(const Session& lane, const Command& command, Instant arrived);
-  // For kv::Options::memory_refusal.
-  std::optional<Error> script_refusal(PartitionId id, std::uint64_t partition_bytes,
-                                      unsigned percent) const;
+  Result<bool> admit(const Session& lane, const Command& command, Instant arrived,
+                     const Claim& claim);
+  // The error if MemoryPool::is_exhausted_at().
+  std::optional<Error> refusal_at(PartitionId id, std::uint64_t partition_bytes,
+                                  unsigned percent) const;
   // For a write that cannot wait, or has waited too long.
   Error refusal(KeyspaceId id) const;
 
@@ -83,7 +80,6 @@ class MemoryLimit {
   Error refusal(KeyspaceId id, const Write& write) const;
   void refresh();
   void count_write(Command& command, Request& request);
-  void track_due_job(Session& session, const Command& command, const Request& request) const;
   void measure_all();
 
   SizeConfirmation::Deps deps_;

@@ -3,8 +3,6 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "kv/base/options.h"
-#include "node/features/eviction/queue_reserve.h"
 #include "node/replication/ordered/partition.h"
 #include "node/replication/ordered/write.h"
 
@@ -19,8 +17,7 @@ MemoryPool::Usage& MemoryPool::Usage::operator+=(const Usage& other) {
 }
 
 MemoryPool::MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWrites pending)
-    : runtime_(deps.runtime),
-      id_(id),
+    : id_(id),
       pending_(std::move(pending)),
       gate_(
           deps.runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}),
@@ -87,9 +84,6 @@ void MemoryPool::measure(const Partition& partition) {
   if (usage.bytes != before.bytes) {
     largest_.reset();
   }
-  if (table.lists() > 0) {
-    holds_queue_until_ = runtime_.now().mono + kQueueAfterLastList;
-  }
 }
 
 void MemoryPool::begin_refresh() {
@@ -115,23 +109,9 @@ void MemoryPool::on_dispatched(const Command& command, Request& request) {
   }
 }
 
-// Reports do not count lists, so a node must assume some in the partitions of other nodes. With one
-// partition, the node that decides has a replica.
-bool MemoryPool::has_reserve() const {
-  const bool may_have_remote_lists = is_distributed_ && by_partition_.size() > 1;
-  return id_ != kSharedPool &&
-         (may_have_remote_lists || runtime_.now().mono < holds_queue_until_) &&
-         !KVORUM_MUTANT(kNoQueueReserve);
-}
-
-bool MemoryPool::is_below_ceiling(std::uint64_t size) const {
-  return size * 100 / kv::kCeilingPercent < full_at();
-}
-
 bool MemoryPool::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes,
                                  unsigned percent) const {
-  return bytes_ != 0 &&
-         (total_.bytes - usage_of(id).bytes + partition_bytes) * 100 / percent >= full_at() &&
+  return bytes_ != 0 && total_.bytes - usage_of(id).bytes + partition_bytes >= full_at(percent) &&
          total_.candidates == 0 && !evicts_any_key();
 }
 

@@ -8,6 +8,7 @@
 
 #include "kv/storage/table.h"
 #include "model/keyspaces/eviction_policy.h"
+#include "node/base/resources/reserve.h"
 #include "node/base/runtime.h"
 #include "node/base/session/command_gate.h"
 #include "node/features/eviction/pending_writes.h"
@@ -78,35 +79,35 @@ class MemoryPool {
   bool is_exhausted() const {
     return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
   }
-  // The same if the partition had this size, and the limit were scaled by `percent`.
+  // The same if the partition had this size, and so many percent of the reserve were added.
   bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes, unsigned percent) const;
   // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
-  // Whether writes of a queue's workers may exceed the limit (queue_reserve.h).
-  bool has_reserve() const;
+  // A limit in which no key fits is reached even without data. Applications test OOM that way.
+  bool has_room_for_keys() const { return bytes_ >= kv::Table::kKeyOverhead; }
+  // The limit, with so many percent of its reserve.
+  std::uint64_t full_at(unsigned percent = 0) const {
+    return has_room_for_keys() ? bytes_ + reserve_of(bytes_) / 10 * percent / 10 : 0;
+  }
   // Counts the writes in flight.
-  bool fits_below_ceiling(std::uint64_t added_bytes) const {
-    return is_below_ceiling(expected_bytes() + added_bytes);
+  bool fits(const ReserveClaim& claim) const {
+    return expected_bytes() + claim.bytes < full_at(claim.percent);
   }
   // Whether there are writes in flight, and it fits if they add nothing.
-  bool may_fit_after_writes(std::uint64_t added_bytes) const {
-    return is_writing_ && is_below_ceiling(total_.bytes + added_bytes);
+  bool may_fit_after_writes(const ReserveClaim& claim) const {
+    return is_writing_ && total_.bytes + claim.bytes < full_at(claim.percent);
   }
   CommandGate& gate() { return gate_; }
   SizeConfirmation& confirmation() { return confirmation_; }
 
  private:
-  // A limit in which no key fits is reached even without data. Applications test OOM that way.
-  std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
   std::uint64_t expected_bytes() const {
     return total_.bytes + std::max(pending_.bytes(), outbox_bytes_);
   }
-  bool is_below_ceiling(std::uint64_t size) const;
   std::size_t candidates(const Usage& partition, std::size_t expiring) const;
 
-  Runtime& runtime_;
   PoolId id_;
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
@@ -115,7 +116,6 @@ class MemoryPool {
   std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
   bool is_writing_ = false;
   bool is_distributed_ = false;
-  Instant holds_queue_until_ = Instant::min();
   std::map<PartitionId, Usage> by_partition_;
   mutable std::optional<PartitionId> largest_;
   CommandGate gate_;

@@ -4,10 +4,10 @@
 
 #include "base/mutant.h"
 #include "commands/arguments.h"
+#include "kv/base/job_shape.h"
 #include "model/calls.h"
 #include "model/keyspaces/partitions.h"
 #include "node/base/cluster/keyspace_change.h"
-#include "node/features/eviction/queue_reserve.h"
 #include "node/replication/ordered/streamed_reply.h"
 
 namespace kvorum::node {
@@ -158,11 +158,9 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
       pending.brief.spec != nullptr && AccessTracker::touches(session, *pending.brief.spec);
   runs_script_ = is_script(command);
   auto flags = static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0);
-  if (is_admitted_push) {
-    flags |= CallHead::kPushesDueJob;
-  } else if (session.has_due_job && pending.brief.spec != nullptr && is_push(*pending.brief.spec)) {
-    session.has_due_job = false;
-    flags |= CallHead::kPushesDueJob;
+  if (is_admitted_push || (session.holds_job && access == Access::kWrite && !runs_script_)) {
+    flags |= CallHead::kHoldsJob;
+    session.holds_job = session.holds_job && (is_admitted_push || !kv::has_push(command));
   }
   const auto& met = terms_.met;
   for (auto& call : calls_) {
@@ -286,7 +284,7 @@ void ForwardedRequest::conclude(Session& session) {
     return fail_with(session, malformed_reply());
   }
   adopt_position(session);
-  session.has_due_job |= runs_script_ && first.result.took_due_job != 0;
+  session.holds_job |= runs_script_ && first.result.took_due_job != 0;
   reply_ = first.body();
   if (calls_.size() > 1) {
     merge();

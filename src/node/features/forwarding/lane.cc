@@ -23,7 +23,7 @@ ReplyHead take_result(Session& lane, PartitionId partition, const Request& reque
                  .path = std::exchange(receipt.path, Path::kNone),  // a refusal leaves no receipt
                  .replicas = receipt.replicas,
                  .durable = static_cast<std::uint8_t>(receipt.durable),
-                 .took_due_job = static_cast<std::uint8_t>(lane.has_due_job)};
+                 .took_due_job = static_cast<std::uint8_t>(lane.holds_job)};
   if (receipt.seq != 0) {
     head.has_position = 1;
     head.tag = receipt.position;

@@ -21,7 +21,7 @@ struct CallHead {
     kResumes = 8,        // with kWaits: an earlier host has admitted it
     kWaits = 16,         // a blocking call that pops only with a confirmation
     kConfirms = 32,      // it may pop on arrival. Alone it is no call, and answers a grant
-    kPushesDueJob = 64,  // it may use the reserve (node/features/eviction/queue_reserve.h)
+    kHoldsJob = 64,      // Session::holds_job
   };
 
   std::uint32_t context_bytes = 0;

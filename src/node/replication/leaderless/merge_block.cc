@@ -100,7 +100,7 @@ Result<void> MergeBlock::check_key_limit(std::size_t first_edit) const {
   auto refusal = key_refusal ? key_refusal(call_.partition) : std::nullopt;
   if (refusal && std::ranges::any_of(std::span(edits_).subspan(first_edit),
                                      [](const auto& edit) { return !edit.steps.empty(); })) {
-    return tl::unexpected(std::move(refusal->error));
+    return tl::unexpected(std::move(*refusal));
   }
   return {};
 }

@@ -209,6 +209,7 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"key_memory_of_keyspace", deps_.keys.bytes_of(sample.selected)},
       {"key_memory_evicts", deps_.keys.own().evicts},
       {"key_memory_awaited_node", deps_.keys.own().awaited.value()},
+      {"workers_paused", deps_.workers.paused_keyspaces()},
       {"used_memory_work", deps_.memory.work().used()},
       {"work_memory_limit",
        has_budget ? work_memory_limit(options.memory_share, options.memory_budget) : 0},

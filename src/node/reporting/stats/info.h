@@ -18,7 +18,7 @@
 #include "node/base/session/connections.h"
 #include "node/base/session/sessions.h"
 #include "node/dispatch/levels.h"
-#include "node/features/admission/key_monitor.h"
+#include "node/features/admission/workers.h"
 #include "node/features/cluster_port/slot_map.h"
 #include "node/features/eviction/module.h"
 #include "node/features/pubsub/module.h"
@@ -54,6 +54,7 @@ class Info {
     Statistics& statistics;
     Levels& levels;
     const KeyMonitor& keys;
+    const Workers& workers;
     const Readiness& readiness;
     const PubSubModule& pubsub;
     EvictionModule& eviction;

@@ -137,6 +137,7 @@ status::Alarms Topology::alarms() const {
       {deps_.cluster.clock.is_skewed(), status::Condition::kClockSkew},
       {deps_.leaderless.replica.core().stats().refilling > 0, status::Condition::kRefilling},
       {deps_.leaderless.fencing.in_doubt(), status::Condition::kInDoubt},
+      {deps_.workers.paused_keyspaces() > 0, status::Condition::kWorkersPaused},
   };
   status::Alarms raised;
   for (const auto& [is_raised, alarm] : all) {

@@ -12,6 +12,7 @@
 #include "node/base/resources/disk_budget.h"
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
+#include "node/features/admission/workers.h"
 #include "node/replication/leaderless/module.h"
 #include "node/replication/ordered/group_directory.h"
 #include "node/replication/ordered/leadership/voter_recovery.h"
@@ -39,6 +40,7 @@ class Topology {
     const Statistics& statistics;
     const Readiness& readiness;
     const GroupDirectory& groups;
+    const Workers& workers;
   };
 
   explicit Topology(const Deps& deps) : deps_(deps) {}

@@ -111,7 +111,7 @@ TEST_F(KeyspaceLimits, AFullKeyspaceJudgesAScriptByItsResult) {
     return call(1, {"EVAL", "local r = redis.call " + script + " return 1", "2", "wait", "lock"},
                 full.conn());
   };
-  for (const auto* script : {"r('SET', 'new', 1)", "r('APPEND', 'k000', ('v'):rep(300))",
+  for (const auto* script : {"r('SET', 'new', 1)", "r('RPUSH', 'wait', 'd')",
                              "r('SET', 'new', ('v'):rep(3000)) r('LPOP', 'wait')"}) {
     EXPECT_THAT(run(script), StartsWith("-OOM")) << script;
   }
@@ -120,9 +120,7 @@ TEST_F(KeyspaceLimits, AFullKeyspaceJudgesAScriptByItsResult) {
   }
   alter("db1 maxmemory=5000");
   EXPECT_EQ(full.ask("LMOVE wait active LEFT LEFT"), "\"a\"");
-  EXPECT_EQ(run("r('RPOPLPUSH', 'wait', 'active')"), "1");
-  EXPECT_THAT(run("r('RPOPLPUSH', 'wait', 'active') r('SET', 'job:lock', ('v'):rep(99))"),
-              StartsWith("-OOM"));
+  EXPECT_THAT(run("r('RPOPLPUSH', 'wait', 'active')"), StartsWith("-OOM"));
   EXPECT_EQ(run("r('INCR', 'cleaned') r('DEL', 'k001')"), "1");
   EXPECT_EQ(full.ask("EXISTS new k001"), "0");
 }
@@ -139,7 +137,7 @@ TEST_F(KeyspaceLimits, AScriptThatBeginsByTakingDataStopsAtTheCeiling) {
   };
   for (const std::string first :
        {"redis.call('DEL', 'none')", "redis.call('RPOPLPUSH', 'none', 'other')"}) {
-    EXPECT_EQ(run(first, "a", 1900), "OK") << first;
+    EXPECT_EQ(run(first, "a", 1700), "OK") << first;
     EXPECT_THAT(run(first, "b", 100), StartsWith("-OOM")) << first;
     EXPECT_EQ(full.ask("DEL a b"), "1");
   }
@@ -181,7 +179,7 @@ TEST_F(KeyspaceLimits, OnlyAQueuesWorkersUseTheReserveOnEveryNode) {
     }
   }
   auto worker = in("db1");
-  EXPECT_EQ(worker.ask("LTRIM jobs 1 0"), "OK");
+  worker.ask("LPOP jobs 5");
   cluster->run_for(5s);
   EXPECT_EQ(worker.ask("HSET done e 1"), "1") << "the last job can finish";
 }
@@ -397,25 +395,6 @@ TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
   ASSERT_EQ(poller.ask("ZREM due " + job), "1");
   schedule_until_full("short");
   EXPECT_EQ(poller.ask("LPUSH jobs " + job), "2");
-}
-
-TEST_F(KeyspaceLimits, SidekiqsProducersLeaveTheReserveToItsRetries) {
-  start_with(4);
-  alter("db1 replicas=3");
-  ASSERT_EQ(in("db1").packet({"RPUSH jobs a", "ZADD schedule 1 first"}).back(), "1");
-  fill(in("db1"), 20);
-  alter("db1 maxmemory=20000");
-  for (const auto at : nodes) {
-    auto one = in("db1", at);
-    for (const std::string prefix : {"", "app:"}) {
-      const auto schedule = fmt::format("ZADD {}schedule 1 job{}", prefix, at);
-      EXPECT_THAT(one.ask(schedule), StartsWith("-OOM")) << at;
-      EXPECT_THAT(one.packet({"MULTI", schedule, "EXEC"}).back(),
-                  AllOf(StartsWith("-EXECABORT"), HasSubstr("OOM")))
-          << at;
-      EXPECT_EQ(one.ask(fmt::format("ZADD {}retry 1 job{}", prefix, at)), "1");
-    }
-  }
 }
 
 TEST_F(KeyspaceLimits, AHostHoldsAWriteAgainAfterAnEarlierOneHasTimedOut) {

@@ -196,8 +196,8 @@ void CacheLoad::check_limit(NodeId node) {
     }
     is_placed() ? caller_.run_for(kSizeReportDelay) : void();
   }
-  // The last write may exceed the limit.
-  if (const auto used = size(); used > limit + 2 * kCacheValueBytes) {
+  // The last write may exceed the limit, and after a pop the workers' reserve.
+  if (const auto used = size(); used > limit + limit / 10 + 2 * kCacheValueBytes) {
     cluster_.fail(Failure::kSafety, "maxmemory holds",
                   fmt::format("under {}, the data takes {} of {} bytes", policy_, used, limit));
   }

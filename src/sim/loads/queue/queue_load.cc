@@ -36,6 +36,11 @@ void exclude_consumers(Options& options) {
       options.lose_majority_ms > 0 || evicts_any_key(options) ? 0 : options.consumers;
 }
 
+// A paused pop times out although its queue has jobs.
+bool may_pause_workers(const Options& options) {
+  return options.disk_full_ms > 0 || options.full_disks > 0 || options.eviction > 0;
+}
+
 }  // namespace
 
 JobQueue QueueLoad::queue_of(std::uint32_t client) const {
@@ -144,7 +149,7 @@ JobQueue::Args QueueLoad::next_request(Client& client) {
       return client.queue.dequeue(
           client.random, kBlockTimeoutsMs.at(client.random.below(kBlockTimeoutsMs.size())));
     case Task::kDrain:
-      return client.queue.dequeue(client.random, 1);
+      return client.queue.dequeue(client.random, may_pause_workers(options_) ? 2000 : 1);
     default:
       return client.queue.read_kept();
   }
@@ -198,6 +203,9 @@ void QueueLoad::record(Client& client, const std::vector<std::string>& jobs) {
       ++delivered_;
     }
     history_.push_back(entry);
+    if (ok && jobs.empty() && client.task == Task::kConsume && may_pause_workers(options_)) {
+      history_.back().ended = Ended::kFailed;
+    }
   }
   entry.key = client.queue.kept_key();
   if (client.task == Task::kProduce && client.queue.keeps_jobs()) {

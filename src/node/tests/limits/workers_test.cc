@@ -1,0 +1,156 @@
+// The workers of a job queue at each limit.
+#include "node/tests/placement_fixture.h"
+
+namespace kvorum::node::workers_test {
+
+using testing::AnyOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+constexpr std::size_t kLimit = std::size_t{2} << 20;
+
+auto is_refused() { return AnyOf(StartsWith("-OOM"), StartsWith("-DISKFULL")); }
+
+struct WorkersAt : PlacementFixture, testing::WithParamInterface<std::string> {
+  void SetUp() override {
+    start(1, [](Options& options) {
+      options.main.partitions = 1;
+      options.key_memory_limit = GetParam() == "keys" ? kLimit : 0;
+    });
+    client().packet({"RPUSH jobs a b c d", "ZADD due 1 a 2 b 3 c", "XADD events 1-1 f v",
+                     "XGROUP CREATE events group 0"});
+    if (GetParam() == "disk") {
+      cluster->node(1).node->step(DiskSpace{{true, 8 * kLimit, kLimit, 0}}, cluster->now());
+    } else if (GetParam() == "own") {
+      client().ask(fmt::format("KV.KEYSPACE ALTER main maxmemory={}", kLimit));
+    } else if (GetParam() == "shared") {
+      client().ask(fmt::format("CONFIG SET maxmemory {}", kLimit));
+    }
+    fill(client());
+  }
+  TestClient client() { return {*cluster, 1, "main"}; }
+  // Adds a twentieth of the reserve.
+  std::string add_key(TestClient& writer, const std::string& form = "SET {} 1") {
+    const auto key = fmt::format("{:_<{}}", ++keys, kLimit / 200);
+    auto reply = writer.ask(fmt::format(fmt::runtime(form), key));
+    cluster->run_for(110ms);
+    return reply;
+  }
+  int fill(TestClient writer, const std::string& form = "SET {} 1") {
+    int added = 0;
+    while (added < 300 && !add_key(writer, form).starts_with('-')) {
+      ++added;
+    }
+    return added;
+  }
+  void make_room() {
+    cluster->node(1).node->step(DiskSpace{}, cluster->now());
+    for (int i = 1; i <= 40; ++i) {
+      client().ask(fmt::format("DEL {:_<{}}", i, kLimit / 200));
+    }
+  }
+  bool is_paused() { return client().ask("INFO memory").find("workers_paused:1") != Bytes::npos; }
+
+  int keys = 0;
+};
+
+TEST_P(WorkersAt, APopLetsJobsWriteAndNotProducers) {
+  EXPECT_THAT(client().ask("SET result 1"), is_refused());
+  ASSERT_EQ(client().ask("BLPOP jobs 1"), R"(["jobs" "a"])");
+  EXPECT_EQ(client().ask("SET result 1"), "OK");
+  EXPECT_EQ(client().packet({"MULTI", "ZREM due a", "RPUSH other a", "EXEC"}).back(), "[1 1]");
+  EXPECT_THAT(client().ask("RPUSH new job"), is_refused());
+  EXPECT_THAT(client().ask("XADD new * f v"), is_refused());
+  EXPECT_THAT(client().ask("EVAL return(redis.call('RPUSH','new','job')) 0"), is_refused());
+  EXPECT_FALSE(is_paused());
+}
+
+TEST_P(WorkersAt, AWorkerRegistersBeforeItsFirstPopExceptUnderTheSharedLimit) {
+  EXPECT_EQ(client().ask("SADD workers 1") == "1", GetParam() != "shared");
+}
+
+TEST_P(WorkersAt, NoJobIsHandedOutUntilThereIsRoom) {
+  auto worker = client();
+  ASSERT_EQ(worker.ask("BLPOP jobs 1"), R"(["jobs" "a"])");
+  for (int i = 0; i < 15 && !is_paused(); ++i) {
+    add_key(worker);
+  }
+  ASSERT_TRUE(is_paused());
+  EXPECT_THAT(
+      worker.packet({"BLPOP jobs 0.3", "BLPOP jobs 0.01", "BLMOVE jobs taken LEFT LEFT 0.3",
+                     "BZPOPMIN due 0.3", "XREADGROUP GROUP group me BLOCK 300 STREAMS events >"}),
+      ElementsAre("nil", "nil", "nil", "nil", "nil"));
+  EXPECT_THAT(worker.packet({"EVAL return(redis.call('RPOPLPUSH','jobs','taken')) 0",
+                             "EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"}),
+              ElementsAre(is_refused(), is_refused()));
+  EXPECT_THAT(worker.packet({"LLEN jobs", "ZCARD due", "RPOP jobs"}),
+              ElementsAre("3", "3", "\"d\""));
+  EXPECT_EQ(client().ask("SET result 1"), "OK") << "a running job can finish";
+  EXPECT_THAT(client().ask("KV.STATUS"), HasSubstr("Workers are paused at node 1"));
+
+  const auto before = worker.count();
+  worker.send("BLPOP jobs 0");
+  cluster->run_for(10s);
+  EXPECT_EQ(worker.count(), before);
+  make_room();
+  cluster->run_for(1s);
+  EXPECT_EQ(worker.last(), R"(["jobs" "b"])");
+  EXPECT_FALSE(is_paused());
+}
+
+TEST_P(WorkersAt, TheEndOfTheReserveIsForTheConnectionThatHoldsAJob) {
+  auto worker = client();
+  auto scheduler = client();
+  ASSERT_EQ(worker.ask("BLPOP jobs 1"), R"(["jobs" "a"])");
+  ASSERT_EQ(scheduler.ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1");
+  EXPECT_THAT(fill(client(), "ZADD {} 1 job"), testing::AllOf(testing::Gt(14), testing::Lt(20)));
+  EXPECT_EQ(worker.ask("ZADD retry 1 a"), "1");
+  EXPECT_EQ(scheduler.ask("LPUSH other a"), "1");
+  EXPECT_THAT(scheduler.ask("LPUSH new job"), is_refused());
+}
+
+INSTANTIATE_TEST_SUITE_P(Limits, WorkersAt, testing::Values("disk", "keys", "own", "shared"),
+                         [](const auto& one) { return one.param; });
+
+struct PlacedWorkers : PlacementFixture {
+  void SetUp() override {
+    start(4, [](Options& options) { options.main.partitions = 1; });
+    ASSERT_EQ(in(1).ask("KV.KEYSPACE ALTER main replicas=3"), "OK");
+    settle();
+    in(1).packet({"RPUSH jobs a b c d e", "SET other " + std::string(20'000, 'v')});
+  }
+  TestClient in(std::uint32_t at) { return {*cluster, at, "main"}; }
+  void limit(int bytes) {
+    ASSERT_EQ(in(1).ask(fmt::format("KV.KEYSPACE ALTER main maxmemory={}", bytes)), "OK");
+    cluster->run_for(1s);
+  }
+};
+
+TEST_F(PlacedWorkers, APopAtOneNodeLetsItsJobWriteAtAll) {
+  limit(20'000);
+  ASSERT_EQ(in(1).ask("BLPOP jobs 1"), R"(["jobs" "a"])");
+  cluster->run_for(1s);
+  for (const auto at : nodes) {
+    EXPECT_EQ(in(at).ask(fmt::format("SET result{} 1", at)), "OK") << at;
+  }
+}
+
+TEST_F(PlacedWorkers, PauseAndContinueAtEveryNode) {
+  limit(10'000);
+  std::vector<TestClient> workers;
+  for (const auto at : nodes) {
+    auto& worker = workers.emplace_back(in(at));
+    EXPECT_EQ(worker.ask("BLPOP jobs 0.2"), "nil") << at;
+    worker.send("BLPOP jobs 0");
+  }
+  cluster->run_for(10s);
+  EXPECT_EQ(in(1).ask("LLEN jobs"), "5");
+  ASSERT_EQ(in(1).ask("DEL other"), "1");
+  cluster->run_for(1s);
+  for (const auto& worker : workers) {
+    EXPECT_THAT(worker.last(), StartsWith(R"(["jobs")"));
+  }
+}
+
+}  // namespace kvorum::node::workers_test
