@@ -1,4 +1,4 @@
-// BullMQ on its defaults; `fill` sets removeOnComplete. full_queues_test.py describes the interface.
+// BullMQ on its defaults; `fill` sets removeOnComplete. full_queues_test.py has the interface.
 import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { Queue, Worker } from "bullmq";

@@ -14,6 +14,15 @@ namespace {
 
 constexpr std::chrono::milliseconds kRecentPop = std::chrono::hours(1);  // a job may run so long
 
+bool any_partition(const Keyspace& keyspace, const auto& is_wanted) {
+  for (const auto id : partitions_of(keyspace)) {
+    if (is_wanted(id)) {
+      return true;
+    }
+  }
+  return false;
+}
+
 // A script counts if its only key is a sorted set, or if a lock hides the key's type.
 bool may_remove_job(const Command& write, const Partition* replica) {
   if (const auto& spec = cmd::spec_of(write); !is_script(write)) {
@@ -131,9 +140,8 @@ unsigned Workers::allowance(const Keyspace& keyspace, kv::Writer writer,
     return replica != nullptr ? replica->machine().table().lists() > 0
                               : pool != nullptr && keyspace.partitions > 1;
   };
-  const bool is_worker =
-      writer == kConsumer || (writer != kProducer && has_recent_pop(keyspace)) ||
-      (writer == kBookkeeper && std::ranges::any_of(partitions_of(keyspace), may_have_list));
+  const bool is_worker = writer == kConsumer || (writer != kProducer && has_recent_pop(keyspace)) ||
+                         (writer == kBookkeeper && any_partition(keyspace, may_have_list));
   return is_worker ? kBookkeepingReserve : 0;
 }
 
@@ -141,7 +149,7 @@ bool Workers::has_recent_pop(const Keyspace& keyspace) const {
   const auto now = deps_.runtime.now().mono;
   const auto own = popped_at_.find(keyspace.id);
   return (own != popped_at_.end() && now - own->second < kRecentPop) ||
-         std::ranges::any_of(partitions_of(keyspace), [&](PartitionId id) {
+         any_partition(keyspace, [&](PartitionId id) {
            auto* const replica = deps_.partitions.find(id);
            const auto at = replica != nullptr ? replica->machine().table().popped_at() : WallMs();
            return at != WallMs() &&
@@ -191,7 +199,7 @@ std::size_t Workers::paused_keyspaces() const {
   const auto is_paused = [this](PartitionId id) { return pause_of(id).has_value(); };
   return static_cast<std::size_t>(
       std::ranges::count_if(deps_.metadata.keyspaces().keyspaces, [&](const Keyspace& keyspace) {
-        return !keyspace.leaderless() && std::ranges::any_of(partitions_of(keyspace), is_paused) &&
+        return !keyspace.leaderless() && any_partition(keyspace, is_paused) &&
                has_recent_pop(keyspace);
       }));
 }
