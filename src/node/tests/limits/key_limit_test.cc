@@ -132,7 +132,7 @@ TEST_F(KeyMemory, AScriptIsUndoneEverywhereIfItAddsAKey) {
   };
   for (const auto* script :
        {"r('INCR', 'id') r('HSET', 'job', 'f', 1)", "r('INCR', 'new') r('EXPIRE', 'new', 9)",
-        "r('LPOP', 'absent') r('SET', 'new', 1)",
+        "r('DEL', 'absent') r('SET', 'new', 1)",
         "r('LPOP', 'wait') for i = 1, 1e9 do r('SET', ('k'):rep(999) .. i, 1) end"}) {
     EXPECT_THAT(run(script), is_refused("db1", 1)) << script;
   }
