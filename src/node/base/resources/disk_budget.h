@@ -9,8 +9,8 @@
 #include "dynamo/message.h"
 #include "model/command.h"
 #include "node/base/output.h"
+#include "node/base/reserve.h"
 #include "node/base/resources/disk_queue.h"
-#include "node/base/resources/reserve.h"
 #include "node/base/runtime.h"
 #include "raft/message.h"
 #include "store/store.h"
@@ -34,7 +34,8 @@ class DiskBudget {
   // If not, it accepts every command.
   bool is_restricted() const { return is_restricted_; }
   bool accepts(const Command& command) const;
-  // Whether space is low, and so many percent of the workers' reserve are used (reserve.h).
+  // Whether space is low, and so many percent of the workers' reserve are used
+  // (node/base/reserve.h).
   bool has_used(unsigned percent) const;
   // Returns whether the write fits, and counts it until the next measurement.
   bool take(const ReserveClaim& claim);

@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "model/cluster/peer_command.h"
-#include "node/base/resources/reserve.h"
+#include "node/base/reserve.h"
 
 namespace kvorum::node {
 

@@ -7,8 +7,8 @@
 #include <optional>
 
 #include "kv/base/job_shape.h"
+#include "node/base/reserve.h"
 #include "node/base/resources/disk_budget.h"
-#include "node/base/resources/reserve.h"
 #include "node/features/admission/key_limit.h"
 
 namespace kvorum::node {

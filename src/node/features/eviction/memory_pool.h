@@ -8,7 +8,7 @@
 
 #include "kv/storage/table.h"
 #include "model/keyspaces/eviction_policy.h"
-#include "node/base/resources/reserve.h"
+#include "node/base/reserve.h"
 #include "node/base/runtime.h"
 #include "node/base/session/command_gate.h"
 #include "node/features/eviction/pending_writes.h"
