@@ -128,6 +128,12 @@ TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
   EXPECT_GT(counts["snapshots"], 0U);
 }
 
+TEST(FeaturesTest, WritesWithUnforeseenRepliesReachTheRunQueue) {
+  auto counts =
+      run_seeds(1, "partitions=4 memory_budget=100000000 work_memory_divisor=4096 slice_us=1");
+  EXPECT_GT(counts["large writes held back"], 0U);
+}
+
 TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
   EXPECT_GT(run_seeds(1, "eviction=2")["evictions seen"], 0U);
   EXPECT_GT(run_seeds(1, "eviction=6")["evictions seen"], 0U);

@@ -150,11 +150,6 @@ void Run::tell(Outcome& outcome) {
   outcome.counts["series discarded"] = cluster_.watch().discarded_series();
   outcome.counts["snapshots"] = cluster_.watch().snapshots();
   outcome.counts["replicas deleted"] = cluster_.watch().deletions();
-  for (const auto& [id, server] : cluster_.servers()) {
-    if (const auto writes = server->running() ? server->node().held_back_writes() : 0; writes > 0) {
-      outcome.counts["large writes held back"] += writes;  // since the node's last start
-    }
-  }
   outcome.counts["packets"] = cluster_.network().packets();
   outcome.counts["packets lost"] = cluster_.network().lost();
   outcome.trace_hash = cluster_.trace().hash();
