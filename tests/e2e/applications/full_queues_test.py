@@ -19,7 +19,7 @@ import subprocess
 import unittest
 
 from harness import Cluster, RespError, run, wait_for
-from limits.memory_share_test import LimitedCluster, unenforced_limit
+from resources.memory_share_test import LimitedCluster, unenforced_limit
 from queue_harness import ApplicationTest
 
 KB = 1024

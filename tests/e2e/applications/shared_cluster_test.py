@@ -9,9 +9,9 @@ import unittest
 
 from audit_harness import audited
 from harness import RespError, wait_for
-from limits.memory_limit_test import peak_megabytes
-from limits.memory_share_test import MB, LimitedCluster, unenforced_limit
-from limits.neighbours_test import SHARE, pipeline
+from resources.memory_limit_test import peak_megabytes
+from resources.memory_share_test import MB, LimitedCluster, unenforced_limit
+from resources.neighbours_test import SHARE, pipeline
 from placement_harness import place
 from queue_harness import command_for
 

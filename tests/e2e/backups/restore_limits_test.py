@@ -11,7 +11,7 @@ import unittest
 from harness import ClusterTest, RespError, run, wait_for
 from backups.import_complete_test import FUTURE, key
 from backups.import_test import rdb_file, read_raw
-from limits.memory_share_test import MB, LimitedCluster, unenforced_limit
+from resources.memory_share_test import MB, LimitedCluster, unenforced_limit
 from page_runner import PageRunner, page, stated_output, steps
 from placement_harness import place
 from redis_source import send_all

@@ -8,7 +8,7 @@ import threading
 import unittest
 
 from harness import RespError, encode, run, wait_for
-from limits.memory_test import NODES, Memory, key, value
+from resources.memory_test import NODES, Memory, key, value
 from merge_harness import Merging, ask_all
 
 INCREMENTS = 100_000

@@ -13,8 +13,8 @@ import unittest
 import expected_failures
 from harness import RespError, encode, wait_for
 from hosts import fields
-from limits.memory_limit_test import peak_megabytes
-from limits.memory_share_test import MB, NOISE, SCRIPT, SEED, LimitedCluster, Mix, unenforced_limit
+from resources.memory_limit_test import peak_megabytes
+from resources.memory_share_test import MB, NOISE, SCRIPT, SEED, LimitedCluster, Mix, unenforced_limit
 from placement_harness import place
 
 SHARE = 256 * MB

@@ -17,7 +17,7 @@ import time
 import unittest
 
 from harness import BINARY, Cluster, RespError, encode, run, wait_for
-from limits.memory_limit_test import peak_megabytes
+from resources.memory_limit_test import peak_megabytes
 
 SEED = int(os.environ.get("KVORUM_SEED", 1))
 MB = 1 << 20

@@ -13,9 +13,9 @@ import time
 import unittest
 
 from harness import CLUSTER_VERSION, RespError, wait_for
-from limits.memory_limit_test import peak_megabytes
-from limits.memory_share_test import MB, NODES, NOISE, SEED, LimitedCluster, memory_limit
-from limits.neighbours_test import LightLoad, pipeline
+from resources.memory_limit_test import peak_megabytes
+from resources.memory_share_test import MB, NODES, NOISE, SEED, LimitedCluster, memory_limit
+from resources.neighbours_test import LightLoad, pipeline
 
 SHARE = 512 * MB
 TEXT = NOISE[:MB // 2].hex()  # 1 MB
