@@ -260,6 +260,10 @@ void Core::Impl::take_in(Partition& partition, const Message& message) {
     case MessageType::kRead:
       return on_read(partition, message);
     case MessageType::kReadDone:
+      if (message.id == 0) {
+        partition.reports[message.from] = {message.known, true};
+        return;
+      }
       gaps.follow(message);
       return reads.on_read_done(message);
     case MessageType::kWrite:
@@ -329,6 +333,14 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   }
   Message answer = partition.make(MessageType::kReadDone, message.from);
   answer.id = message.id;
+  if (message.id == 0) {  // closing.cc
+    // A replica without others misses no write, and has no rounds that would close an actor.
+    const auto is_awaited = [&](const auto& pair) { return partition.waits_for(pair.first); };
+    if (std::ranges::any_of(partition.pairs, is_awaited)) {
+      answer.known = partition.actors.open();
+    }
+    return self.outbox.send(std::move(answer));
+  }
   answer.cut = partition.stable.cut();
   answer.refilling = partition.is_refilling();
   if (message.time) {  // this node may not know yet that the cluster version allows it

@@ -87,7 +87,7 @@ struct Message {
   Incarnation incarnation;  // sender's: who stands behind what it says it knows
   // Of this partition at the sender (core.h, stable cut): what it has seen without a gap, and what
   // it says about that is on its disk; what it knows that every replica has seen.
-  Context known;  // kSync, kSyncDone
+  Context known;  // kSync, kSyncDone; kReadDone with id 0: the open actors (closing.cc)
   Context cut;    // kSync, kSyncDone, kReadDone
   // What the sender has of this partition without a gap, be it on its disk or not.
   Context cover;                    // kSync, kSyncDone; kReadDone, if it was asked for

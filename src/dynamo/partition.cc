@@ -24,6 +24,7 @@ void Partition::reset() {
   mine = coordinates = write_cut = write_changes = false;
   last_counter = 0;
   pairs.clear();
+  reports.clear();
   cover = Cover(*this);
   stable = CutTracker(*this);
   actors.clear();

@@ -41,6 +41,11 @@ struct Pair {  // anti-entropy with another replica
 bool is_sure(std::size_t r, bool refilling, std::uint8_t sure_of);
 
 // Its components point to it, so it can be neither copied nor moved.
+struct ActorReport {
+  Context open;           // Actors::open()
+  bool is_fresh = false;  // no replica has been found gone since
+};
+
 struct Partition {
   explicit Partition(Self& node);
   void reset();  // its rows are dropped
@@ -100,10 +105,11 @@ struct Partition {
   bool mine = false;         // this node is one of its replicas
   bool coordinates = false;  // ... and makes versions
   Table table;
-  std::uint64_t last_counter = 0;  // of the last write that this node coordinated here
-  std::map<NodeId, Pair> pairs;    // changed by Rounds and Core::peer()
-  bool write_cut = false;          // set by store_cut()
-  bool write_changes = false;      // set by write_now()
+  std::uint64_t last_counter = 0;         // of the last write that this node coordinated here
+  std::map<NodeId, Pair> pairs;           // changed by Rounds and Core::peer()
+  bool write_cut = false;                 // set by store_cut()
+  bool write_changes = false;             // set by write_now()
+  std::map<NodeId, ActorReport> reports;  // of its replicas, if this node is none (closing.cc)
 
   Cover cover{*this};
   CutTracker stable{*this};

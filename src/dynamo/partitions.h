@@ -52,8 +52,9 @@ class Partitions {
   void keep_covers(ReplicaId origin);
   void end_chain(NodeId from);
   void follow(const Message& message);
-  // causal.cc
+  // closing.cc
   void note_closed();
+  // causal.cc
   void note_read(const Row& row, bool causal, WallMs now, Token& token) const;
   // garbage_scan.cc
   // Returns the mergeable records that need a write of garbage collection.
@@ -66,12 +67,18 @@ class Partitions {
   };
 
   void count_actors(const Partition& partition, int sign);
+  std::vector<ReplicaId> find_gone() const;
+  void survey();
+  bool collect_reports(Partition& partition, bool asks_all, Context& open);
   bool is_everywhere(const Context::Seen& seen) const;
 
   Self& self_;
   std::map<PartitionId, Partition> partitions_;
   boost::unordered_flat_map<PartitionId, Partition*> by_id_;  // the same, for find()
   std::map<ReplicaId, ActorCounts> gone_;
+  std::vector<ReplicaId> surveyed_;          // find_gone(), as of the last survey()
+  std::vector<ReplicaId> closed_elsewhere_;  // those of them that no report lists
+  Instant survey_at_;
 };
 
 }  // namespace kvorum::dynamo

@@ -2,11 +2,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <utility>
 #include <vector>
 
 #include "base/test_mutant.h"
 #include "dynamo/convergence/frontier.h"
+#include "dynamo/merge/test_merging.h"
 #include "dynamo/test_session.h"
 
 namespace kvorum::dynamo::test::move_test {
@@ -159,6 +161,22 @@ TEST_F(SessionLoss, AReplicaThatMissedAWriteOfACrashedNodeServesNoneOfItsReaders
   EXPECT_THAT(session.get(3, "k"), HasSubstr("retry later"));
 }
 
+TEST_F(SessionLoss, ASurvivingWriteEndsNoNewSessionAfterTheMove) {
+  cluster.loses = [](const Message& message) { return message.from == NodeId(1); };
+  EXPECT_EQ(session.put(1, "k", "lost"), "lost");
+  cluster.settle();
+  cluster.loses = nullptr;
+  EXPECT_EQ(session.put(1, "later", "kept"), "kept");
+  cluster.settle();
+  restart_empty(1);
+  register_nodes({1, 2, 3, 4});
+  move_away();
+  Session fresh(cluster);
+  EXPECT_EQ(fresh.get(3, "later"), "kept");  // node 3 shares no partition with node 1
+  EXPECT_EQ(fresh.get(3, "k"), "old");
+  EXPECT_THAT(session.get(3, "k"), HasSubstr("were lost"));
+}
+
 // Its frontier is full, and so no longer proves anything about the partition.
 TEST_F(SessionLoss, LaterWritesOfAFormerOwnerCostNoRequestAndEndNoSession) {
   move_away();
@@ -176,6 +194,60 @@ TEST_F(SessionLoss, LaterWritesOfAFormerOwnerCostNoRequestAndEndNoSession) {
   restart_empty(1);
   register_nodes({1, 2, 3, 4});
   EXPECT_EQ(safe.get(3, "k"), "old");
+}
+
+// Node 3 misses a write of node 1, which then crashes. Node 4 has no replica of that partition.
+void miss_write(Cluster& cluster, const std::function<void()>& write) {
+  cluster.run_for(2s);
+  cluster.isolate(3);
+  write();
+  rest(cluster);
+  cluster.crash(1);
+  cluster.start(1);
+  cluster.run_for(60s);
+}
+
+TEST(LaggingReplica, ServesNoReaderOfAnEffectOfTheWriteThatItMissed) {
+  auto setup = four_nodes();
+  setup.causal = true;
+  Cluster cluster(setup);
+  miss_write(cluster, [&] {
+    Session writer(cluster);
+    EXPECT_EQ(writer.put(1, "question", "why"), "why");
+    EXPECT_EQ(writer.put(2, "answer", "because", kOther), "because");
+  });
+  Session reader(cluster);
+  EXPECT_EQ(reader.get(4, "answer", kOther), "because");
+  EXPECT_THAT(reader.get(3, "question"), HasSubstr("retry later"));
+
+  cluster.heal();
+  cluster.run_for(60s);
+  EXPECT_EQ(reader.get(3, "question"), "why");
+  Session later(cluster);
+  EXPECT_EQ(later.get(4, "answer", kOther), "because");
+  EXPECT_EQ(later.token.seen.seen().size(), 1U) << "the crashed replica is closed";
+  cluster.on_send = [](const Message& message) { EXPECT_NE(message.type, MessageType::kRead); };
+  rest(cluster);
+}
+
+TEST(LaggingReplica, ServesNoReaderOfAMergedWriteThatItMissed) {
+  auto setup = merging(4);
+  setup.partitions = 2;
+  setup.placed = four_nodes().placed;
+  MergingCluster cluster(setup);
+  miss_write(cluster, [&] {
+    cluster.run(1, "incr 1");
+    auto other = MergingCluster::write_of("incr 1");
+    other.partition = kOther;
+    cluster.outcome(1, cluster.write(1, other));
+  });
+  const auto ticket = cluster.read(4, MergingCluster::read_of("all"));
+  EXPECT_EQ(cluster.outcome(4, ticket), "1");
+  Token token;
+  cluster.core(4).note_read(cluster.result(4, ticket)->row, true, cluster.now(4).wall, token);
+  auto again = MergingCluster::read_of("all");
+  again.since = token.seen;
+  EXPECT_THAT(cluster.outcome(3, cluster.read(3, again)), HasSubstr("retry later"));
 }
 
 }  // namespace

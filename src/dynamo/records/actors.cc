@@ -91,6 +91,16 @@ bool Actors::are_settled() const {
          });
 }
 
+Context Actors::open() const {
+  Context open;
+  for (const Actor& actor : actors_) {
+    if (!is_closed(actor)) {
+      open.add({actor.replica, 1});
+    }
+  }
+  return open;
+}
+
 std::vector<GoneActor> Actors::gone() const {
   std::vector<GoneActor> gone;
   for (const Actor& actor : actors_) {

@@ -39,6 +39,7 @@ class Actors {
   // False while the last writes of some replica may still be anywhere.
   bool are_settled() const;
   std::vector<GoneActor> gone() const;
+  Context open() const;  // those that are not closed, each with the counter 1
   // The result of gone() that Partitions has counted.
   const std::vector<GoneActor>& counted() const { return counted_; }
   void recount() { counted_ = gone(); }

@@ -269,16 +269,6 @@ void Reads::finish(Read& read, Ended ended, Error error) {
       const bool ours = answer.node == self_.id.node;
       partition.add_dropped(ours ? partition.stable.dropped() : *answer.cut, result.row);
     }
-    // A token gains no entry for a replica that is closed here, but it may be open in the
-    // partition.
-    for (const Sibling& sibling : result.row.siblings) {
-      const ReplicaId maker = sibling.dot.replica;
-      const auto is_closed = [&](const Answer& answer) { return answer.cut->of(maker) == kClosed; };
-      if (!partition.mine && self_.is_closed(maker) && partition.has_replica(maker.node) &&
-          std::ranges::none_of(read.answers, is_closed) && !KVORUM_MUTANT(kCloseEverywhere)) {
-        result.exposed.push_back(sibling.dot);
-      }
-    }
   }
 }
 

@@ -42,32 +42,6 @@ void Cover::leave_own(Context& context, const Row& row) const {
   context = std::move(own);
 }
 
-void Partitions::count_actors(const Partition& partition, int sign) {
-  for (const auto& [replica, closed] : partition.actors.counted()) {
-    ActorCounts& counts = gone_[replica];
-    (closed ? counts.closed : counts.open) += sign;
-    if (counts.open == 0 && counts.closed == 0) {
-      gone_.erase(replica);
-    }
-  }
-}
-
-// Finds the former replicas whose surviving writes have reached every replica of each partition.
-void Partitions::note_closed() {
-  visit(self_.schedule.actors_changed, [this](Partition& partition) {
-    count_actors(partition, -1);
-    partition.actors.recount();
-    count_actors(partition, 1);
-    return false;
-  });
-  self_.closed.clear();
-  for (const auto& [replica, counts] : gone_) {
-    if (counts.open == 0) {
-      self_.closed.push_back(replica);
-    }
-  }
-}
-
 // This node has no proof for a partition that is not here.
 bool Partitions::is_everywhere(const Context::Seen& seen) const {
   return std::all_of(partitions_.begin(), partitions_.end(), [&](const auto& item) {
