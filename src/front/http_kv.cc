@@ -90,6 +90,9 @@ class KvExchange final : public Exchange {
       return first_read_ ? on_quorum_expiry(replies) : on_expiry(replies.front());
     }
     auto& [reply, error] = replies.front();
+    if (denied_ && error && error->code == ErrorCode::kLevel) {
+      return error_response(*denied_);
+    }
     auto response =
         error       ? error_response(*error)
         : !receipt_ ? error_response(500, "ERR", "the node returned no receipt", Outcome::kUnknown)
@@ -124,13 +127,16 @@ class KvExchange final : public Exchange {
     return out;
   }
 
-  // Ordered keyspaces need no permission to read the expiry time. In a leaderless one, the replica
-  // that has answered may lag, so a quorum is read too. A session's next read then reflects both.
+  // In a leaderless keyspace, the replica that has answered may lag, so a quorum is read too. A
+  // session's next read then reflects both.
   Step on_expiry(const ReplyTree::Taken& expiry) {
-    if (expiry.error && expiry.error->code != ErrorCode::kNoPerm) {
+    if (expiry.error && expiry.error->code == ErrorCode::kNoPerm) {
+      return write_unread(*expiry.error);
+    }
+    if (expiry.error) {
       return error_response(*expiry.error);
     }
-    if (expiry.error || !receipt_ || !receipt_->leaderless) {
+    if (!receipt_ || !receipt_->leaderless) {
       return write_with({"KEEPTTL"});
     }
     first_read_ = {receipt_->met, expiry.reply.elements.front().integer};
@@ -139,6 +145,23 @@ class KvExchange final : public Exchange {
       reads.push_back({"KV.RECEIPT", "KV.AT", "session", "PEXPIRETIME", *ttl_key_});
     }
     return reads;
+  }
+
+  // Only an ordered keyspace keeps the TTL without the read. Its writes are all linearizable, and
+  // a leaderless one refuses that level.
+  Step write_unread(const Error& denied) {
+    const auto asked = ask().level.empty() ? Level() : parse_level(ask().level);
+    if (!asked || asked->kind == LevelKind::kAll || asked->w > 1 || asked->r > 1) {
+      return error_response(denied);  // the level may need more than a majority
+    }
+    denied_ = denied;
+    ttl_key_.reset();
+    receipt_.reset();
+    command_.emplace_back("KEEPTTL");
+    command_.insert(command_.begin(), {"KV.RECEIPT", "KV.AT", "linearizable"});
+    std::vector<Words> out;
+    out.push_back(std::move(command_));
+    return out;
   }
 
   // Without conflict=merge there is no KEEPTTL, so the write gets the expiry time that was read.
@@ -234,6 +257,7 @@ class KvExchange final : public Exchange {
   Conditions conditions_;
   std::optional<Bytes> ttl_key_;          // until its expiry time has been read
   std::optional<ExpiryRead> first_read_;  // at the request's level
+  std::optional<Error> denied_;           // that read, for lack of a permission
   ClusterId cluster_;
   std::optional<Receipt> receipt_;
   Marks marks_;

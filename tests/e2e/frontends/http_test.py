@@ -384,6 +384,21 @@ class KeepTtl(HttpTest):
         self.assertIn(self.ask(3, "PUT", path, b"alone").status, (503, 504))
         self.assertEqual(self.ask(3, "GET", "/v1/kv/eventual?keyspace=lww").body, b"new")
 
+    def test_only_an_ordered_keyspace_needs_no_permission_to_read(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "merge", "leaderless", "conflict=merge")
+        self.cluster.ask(1, "ACL", "SETUSER", "app", "on", ">secret", "%W~*", "+@all")
+        self.cluster.ask(1, "ACL", "SETUSER", "few", "on", ">secret", "~*", "+set", "+select")
+        client = self.enterContext(self.cluster.connect(1))
+        for user in ("app", "few"):
+            login = {"Authorization": f"Bearer {user}:secret"}
+            for name, status, value in (("main", 204, "new"), ("fast", 403, "old"),
+                                        ("merge", 403, "old")):
+                client.ask("SELECT", name)
+                client.ask("SET", "k", "old", "PXAT", 1 << 45)
+                put = self.ask(1, "PUT", f"/v1/kv/k?keyspace={name}&keep_ttl=true", b"new", login)
+                stored = client.ask("GET", "k"), client.ask("PEXPIRETIME", "k")
+                self.assertEqual((put.status, *stored), (status, value, 1 << 45), (user, name))
+
 
 class Cross(HttpTest):
     extra = ("--http-origin", "http://good.example")
