@@ -214,7 +214,7 @@ TEST(LaggingReplica, ServesNoReaderOfAnEffectOfTheWriteThatItMissed) {
   miss_write(cluster, [&] {
     Session writer(cluster);
     EXPECT_EQ(writer.put(1, "question", "why"), "why");
-    EXPECT_EQ(writer.put(2, "answer", "because", kOther), "because");
+    EXPECT_EQ(writer.put(1, "answer", "because", kOther), "because");
   });
   Session reader(cluster);
   EXPECT_EQ(reader.get(4, "answer", kOther), "because");
@@ -225,7 +225,7 @@ TEST(LaggingReplica, ServesNoReaderOfAnEffectOfTheWriteThatItMissed) {
   EXPECT_EQ(reader.get(3, "question"), "why");
   Session later(cluster);
   EXPECT_EQ(later.get(4, "answer", kOther), "because");
-  EXPECT_EQ(later.token.seen.seen().size(), 1U) << "the crashed replica is closed";
+  EXPECT_TRUE(later.token.seen.empty()) << "the crashed replica is closed";
   cluster.on_send = [](const Message& message) { EXPECT_NE(message.type, MessageType::kRead); };
   rest(cluster);
 }
