@@ -46,9 +46,7 @@ Result<Capacity> read_capacity(const Destination& to, std::uint64_t database) {
   Bytes info;
   if (exists) {
     to.target.select(database);
-    to.target.send({"DBSIZE"}, [&keys](const wire::Reply& reply) {
-      keys = static_cast<std::uint64_t>(reply.integer);
-    });
+    keys = to.target.count_keys().value_or(0);  // drain() reports a broken connection
   }
   const auto append = [&info](const wire::Reply& reply) { info += reply.text + '\n'; };
   to.target.send({"INFO"}, append);

@@ -99,6 +99,26 @@ void Target::choose_write_level() {
   }
 }
 
+// At `quorum`, DBSIZE of a large leaderless keyspace would time out. Its SCAN repeats no key.
+Result<std::uint64_t> Target::count_keys() {
+  if (!merging_.contains(database_)) {
+    return call({"DBSIZE"}).map([](const wire::Reply& size) {
+      return static_cast<std::uint64_t>(size.integer);
+    });
+  }
+  std::uint64_t keys = 0;
+  Bytes cursor = "0";
+  do {
+    const auto page = call({"SCAN", cursor, "COUNT", "4096"});
+    if (!page) {
+      return tl::unexpected(page.error());
+    }
+    cursor = page->elements.at(0).text;
+    keys += page->elements.at(1).elements.size();
+  } while (cursor != "0");
+  return keys;
+}
+
 void Target::send(Arguments request, OnReply on_reply) {
   enqueue(request, std::move(on_reply), false);
 }

@@ -44,6 +44,8 @@ class Target {
   Result<void> drain();
   // Waits for the reply. Any error reply is a failure of this call.
   Result<wire::Reply> call(std::initializer_list<ByteView> request);
+  // Of the selected database.
+  Result<std::uint64_t> count_keys();
   const Result<void>& status() const { return status_; }
 
   // By the node's clock.

@@ -276,13 +276,12 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
 Result<void> check_empty(Target& target, const Scope& scope) {
   for (const auto database : scope.databases) {
     target.select(database);
-    const auto size = target.call({"DBSIZE"});
+    const auto size = target.count_keys();
     if (!size) {
       return tl::unexpected(size.error());
     }
-    if (size->integer > 0) {
-      return not_empty(fmt::format("database {} has {}", database,
-                                   counted(static_cast<std::uint64_t>(size->integer), "key")));
+    if (*size > 0) {
+      return not_empty(fmt::format("database {} has {}", database, counted(*size, "key")));
     }
   }
   if (!scope.functions || !target.select_for_functions()) {

@@ -107,11 +107,11 @@ Result<void> Verifier::count_keys(const Scope& scope) {
   counted_at_ms_ = target_.now_ms();
   for (const auto database : scope.databases) {
     target_.select(database);
-    const auto size = target_.call({"DBSIZE"});
+    const auto size = target_.count_keys();
     if (!size) {
       return tl::unexpected(size.error());
     }
-    surplus_[database] = size->integer;
+    surplus_[database] = static_cast<std::int64_t>(*size);
   }
   return {};
 }

@@ -110,6 +110,18 @@ class Backups(DatabaseTest):
         self.expect(1, "holds only strings", file, "--only-db=merged", "--map-db=merged=lww",
                     "--replace")
 
+    def test_a_leaderless_keyspace_is_counted_in_steps_that_cannot_time_out(self):
+        client = self.create("large", "leaderless", "conflict=merge")
+        send_all(client, [("SET", i, i) for i in range(5000)])
+        file = self.back_up()
+        target = self.enterContext(self.cluster.connect(2))
+        target.ask("CONFIG", "RESETSTAT")
+        self.expect(2, "has 5,000 keys", file, "--only-db=large")
+        self.expect(0, "no differences", file, "--only-db=large", "--replace", "--verify")
+        commands = target.ask("INFO", "commandstats")
+        self.assertIn("cmdstat_scan", commands)
+        self.assertNotIn("cmdstat_dbsize", commands)
+
     def test_siblings_that_are_left_out_are_listed(self):
         client = self.create("carts", "leaderless", "conflict=siblings")
         _, fields = client.ask("KV.RECEIPT", "GET", "cart")

@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "commands/arguments.h"
 #include "kv/base/kept_reply.h"
+#include "kv/types/descriptor.h"
 #include "model/keyspaces/partitions.h"
 #include "model/slot_filter.h"
 #include "node/replication/leaderless/leaderless_reply.h"
@@ -46,6 +47,26 @@ ByteView take_recorded_string(Reader& reader, bool& valid) {
   const auto value = kv::take_recorded_value(reader);
   valid = valid && reader.ok() && value.starts_with('$');
   return valid ? kv::recorded_bulk(value) : ByteView();
+}
+
+// With conflict=merge, a stale replica can list a key that now has another type.
+bool verifies_types(const Keyspace& keyspace, const Command& scan) {
+  return keyspace.conflict == Conflict::kMerge && scan.flags != 0;
+}
+
+std::vector<KeyBlocks::Block> type_reads(const Command& exists) {
+  std::vector<KeyBlocks::Block> reads;
+  for (const ByteView key : exists.args) {
+    reads.push_back({Bytes(key)});
+    encode(Command{.op = Op::kType, .args = {key}}, reads.back().command);
+  }
+  return reads;
+}
+
+bool has_listed_type(const Command& scan, const dynamo::Result& type_read) {
+  Bytes wanted;
+  kv::ReplyRecorder(wanted).status(kv::descriptor_of(static_cast<kv::Type>(scan.flags - 1)).name());
+  return type_read.reply == wanted;
 }
 
 }  // namespace
@@ -131,8 +152,14 @@ void Listing::read(Session& session, const Command& exists) {
   counts.share = share_in(terms_);
   counts.since = terms_.in_session ? &session.leaderless.token : &no_session;
   auto& requests = reads_.leaderless.requests();
-  read_id_ = requests.begin(session.id, *scans_.keyspaces.of(session), exists, counts, std::nullopt,
-                            reads_.clock.now());
+  const auto& keyspace = *scans_.keyspaces.of(session);
+  const auto now = reads_.clock.now();
+  if (stage_ == Stage::kVerify && verifies_types(keyspace, decoded(scan_))) {
+    auto reads = type_reads(exists);
+    read_id_ = requests.begin(session.id, keyspace, reads, false, counts, now, {});
+  } else {
+    read_id_ = requests.begin(session.id, keyspace, exists, counts, std::nullopt, now);
+  }
   ++session.leaderless.open_reads;
   session.leaderless.open_remote += requests.request(read_id_).remote ? 1 : 0;
 }
@@ -270,17 +297,19 @@ void Listing::limit_keys() {
 }
 
 Result<void> Listing::remove_deleted(const Session& session, const CoreRequests::Progress& reads) {
-  if (const auto failed =
-          failure_of(decoded(scan_), {reads.results.data(), reads.results.size()})) {
+  const auto scan = decoded(scan_);
+  if (const auto failed = failure_of(scan, {reads.results.data(), reads.results.size()})) {
     return tl::unexpected(*failed);
   }
-  const bool merges = scans_.keyspaces.of(session)->conflict == Conflict::kMerge;
+  const auto& keyspace = *scans_.keyspaces.of(session);
+  const bool merges = keyspace.conflict == Conflict::kMerge;
   const auto now = scans_.tokens.time_of(session, terms_);
   auto result = reads.results.begin();
   for (auto key = keys_.begin(); key != keys_.end();) {
     bool exists = key->second >= replicas_.size();
     if (!exists) {
       exists = merges ? result->existed : look(result->row, now).count > 0;
+      exists = exists && (!verifies_types(keyspace, scan) || has_listed_type(scan, *result));
       ++result;
     }
     key = exists ? std::next(key) : keys_.erase(key);

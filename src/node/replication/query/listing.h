@@ -4,7 +4,7 @@
 // 1. It reads one key in each of the next partitions at that level. The replicas that answer form a
 //    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
 // 2. It sends the SCAN to those replicas, and merges their keys up to the lowest of their cursors.
-// 3. It reads each key that only some of them have, which may be new or deleted.
+// 3. It reads each key that only some of them have, which may be new, deleted or replaced.
 //
 // If a replica refuses the SCAN or falls silent, the step starts again, once.
 #pragma once

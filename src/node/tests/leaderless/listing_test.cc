@@ -72,6 +72,24 @@ TEST(ListingTest, AStaleReplicaListsWhatItHasMissed) {
   }
 }
 
+TEST(ListingTest, AKeyIsNotListedUnderTheTypeThatAStaleReplicaHas) {
+  for (const std::string type : {"set", "string"}) {
+    TestCluster cluster(3);
+    cluster.wait_leader();
+    cluster.run_for(3s);
+    ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE m leaderless conflict=merge partitions=1"), "OK");
+    TestClient writer(cluster, 1, "m");
+    TestClient stale(cluster, 3, "m");
+    ASSERT_EQ(writer.ask("KV.AT all SADD replaced a"), "1");
+    cluster.isolate(3);
+    ASSERT_EQ(writer.ask("KV.AT quorum SET replaced text"), "OK");
+    ASSERT_EQ(writer.ask("KV.AT quorum SADD new a"), "1");
+    cluster.heal();
+    EXPECT_EQ(stale.ask("KV.AT quorum SCAN 0 COUNT 100 TYPE " + type),
+              fmt::format("[\"0\" [\"{}\"]]", type == "set" ? "new" : "replaced"));
+  }
+}
+
 TEST(ListingTest, ThePolicyOfAPrefixAppliesToThePatternsThatMayMatchIt) {
   TestCluster cluster(3);
   cluster.wait_leader();
