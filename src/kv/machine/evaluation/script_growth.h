@@ -41,8 +41,9 @@ class ScriptGrowth {
         behavior.frees == cmd::Frees::kYes && table.logical_bytes() < last_bytes_;
     const bool has_moved = behavior.growth == cmd::Growth::kMove && has_changed;
     has_consumed_ = has_consumed_ || has_removed || has_moved;
-    // Sidekiq takes a due job from the only key of its script.
-    const bool takes_due_job = has_removed && spec.name == "zrem" && declared_.size() == 1;
+    // Sidekiq looks up a due job in the only key of its script, and removes it.
+    has_read_range_ = has_read_range_ || (spec.name.starts_with("zrange") && declared_.size() == 1);
+    const bool takes_due_job = has_read_range_ && has_removed && spec.name == "zrem";
     takes_job_ = takes_job_ || (has_changed && is_pop(spec)) || takes_due_job;
     has_pushed_ = has_pushed_ || is_push(spec);
     has_appended_ = has_appended_ || spec.name == "xadd";
@@ -91,6 +92,7 @@ class ScriptGrowth {
   bool begins_by_taking_ = false;
   bool has_consumed_ = false;
   bool has_lease_ = false;
+  bool has_read_range_ = false;
   bool takes_job_ = false;
   bool has_pushed_ = false;
   bool has_appended_ = false;

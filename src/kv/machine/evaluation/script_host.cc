@@ -268,7 +268,9 @@ std::optional<Error> ScriptHost::check_maxmemory(const cmd::CommandSpec* first_w
     return first_write == nullptr || first_write->has(cmd::kDenyOom) ? refusal : std::nullopt;
   }
   is_at_maxmemory_ = true;
-  growth_.emplace(*runner_.table_, declared_keys_);
+  if (!growth_) {
+    growth_.emplace(*runner_.table_, declared_keys_);
+  }
   if (first_write != nullptr) {
     growth_->before_first_write(*first_write);
   }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "commands/radius_store.h"
+#include "kv/commands/streams/stream_wait.h"
 #include "node/base/version.h"
 
 namespace kvorum::node {
@@ -157,15 +158,19 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
   return {};
 }
 
-// A blocking pop waits while workers are paused. A replica with room is better than the reserve.
+// A replica with room is better than the reserve. While workers are paused, a blocking pop waits,
+// and XREADGROUP without BLOCK fails, because it frees nothing.
 bool Admission::fits_disk(const Candidate& candidate) const {
   auto& disk = deps_.disk;
   const auto& write = *candidate.command;
   if (candidate.stage == Stage::kOffer) {
     return disk.accepts(write) && !may_block(write);
   }
-  return disk.accepts(write) || (may_block(write) && !disk.queue().is_stalled()) ||
-         disk.take(workers.claim(candidate.session, write));
+  if (may_block(write) && !disk.queue().is_stalled()) {
+    return !disk.has_used(kPausingReserve) || cmd::spec_of(write).group != Group::kStream ||
+           kv::parse_stream_read(write).value_or(kv::StreamRead()).block_ms.has_value();
+  }
+  return disk.accepts(write) || disk.take(workers.claim(candidate.session, write));
 }
 
 Admission::Verdict Admission::ask_maxmemory(const Candidate& candidate, const Subject& subject) {
@@ -202,7 +207,9 @@ void Admission::grant_reserve(const Session& session, Command& write) const {
 }
 
 void Admission::limit_scripts(kv::Options& options) const {
-  options.is_limit_reached = [this] { return key_limit.is_reached() || deps_.disk.is_low(); };
+  options.is_limit_reached = [this] {
+    return key_limit.is_reached() || deps_.disk.is_low() || deps_.eviction.limit.is_reached();
+  };
   options.script_refusal = std::bind_front(&Workers::script_refusal, &workers);
   options.key_refusal = [this](PartitionId id) { return key_limit.refusal_at(id, 0); };
   options.memory_refusal = [this](PartitionId id, std::uint64_t bytes, bool uses_reserve) {

@@ -82,7 +82,10 @@ struct Workers::Shape {
 // A lane reports what a forwarded script took, and ForwardedRequest passes on a push.
 void Workers::on_write(Session& session, const Command& write, const Request& request) {
   if (kv::is_pop(cmd::spec_of(write))) {
-    popped_at_[session.keyspace] = deps_.runtime.now().mono;
+    const auto now = deps_.runtime.now().mono;
+    if (popped_at_.insert_or_assign(session.keyspace, now).second) {  // others may be dropped
+      std::erase_if(popped_at_, [now](const auto& one) { return now - one.second >= kRecentPop; });
+    }
   }
   const bool is_local = !request.is_forwarded() && request.partition;
   if (may_remove_job(write, is_local && is_script(write) ? deps_.partitions.find(*request.partition)

@@ -9,6 +9,8 @@ using testing::HasSubstr;
 using testing::StartsWith;
 
 constexpr std::size_t kLimit = std::size_t{2} << 20;
+constexpr const char* kTakeDueJob =
+    "EVAL return(redis.call('ZREM',KEYS[1],redis.call('ZRANGEBYSCORE',KEYS[1],0,9)[1])) 1 due";
 
 auto is_refused() { return AnyOf(StartsWith("-OOM"), StartsWith("-DISKFULL")); }
 
@@ -81,11 +83,13 @@ TEST_P(WorkersAt, NoJobIsHandedOutUntilThereIsRoom) {
       worker.packet({"BLPOP jobs 0.3", "BLPOP jobs 0.01", "BLMOVE jobs taken LEFT LEFT 0.3",
                      "BZPOPMIN due 0.3", "XREADGROUP GROUP group me BLOCK 300 STREAMS events >"}),
       ElementsAre("nil", "nil", "nil", "nil", "nil"));
-  EXPECT_THAT(worker.packet({"EVAL return(redis.call('RPOPLPUSH','jobs','taken')) 0",
-                             "EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"}),
+  EXPECT_THAT(worker.packet({"EVAL return(redis.call('RPOPLPUSH','jobs','taken')) 0", kTakeDueJob}),
               ElementsAre(is_refused(), is_refused()));
+  EXPECT_THAT(worker.ask("XREADGROUP GROUP group me STREAMS events >"),
+              StartsWith(GetParam() == "disk" ? "-DISKFULL" : "[["));
   EXPECT_THAT(worker.packet({"LLEN jobs", "ZCARD due", "RPOP jobs"}),
               ElementsAre("3", "3", "\"d\""));
+  EXPECT_EQ(client().ask("EVAL return(redis.call('ZREM',KEYS[1],'c')) 1 due"), "1");
   EXPECT_EQ(client().ask("SET result 1"), "OK") << "a running job can finish";
   EXPECT_THAT(client().ask("KV.STATUS"), HasSubstr("Workers are paused at node 1"));
 
@@ -134,6 +138,17 @@ TEST_F(PlacedWorkers, APopAtOneNodeLetsItsJobWriteAtAll) {
   for (const auto at : nodes) {
     EXPECT_EQ(in(at).ask(fmt::format("SET result{} 1", at)), "OK") << at;
   }
+}
+
+// A pop that only waits is unknown to the leader, which judges the script.
+TEST_F(PlacedWorkers, ADueJobStaysScheduledBeyondTheSharedReserve) {
+  ASSERT_EQ(in(1).packet({"ZADD due 1 a 2 b 3 c 4 d", "CONFIG SET maxmemory 10000"}).back(), "OK");
+  cluster->run_for(1s);
+  for (const auto at : nodes) {
+    EXPECT_THAT(in(at).ask(kTakeDueJob), is_refused()) << at;
+  }
+  EXPECT_EQ(in(1).ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1") << "as in Redis";
+  EXPECT_EQ(in(1).ask("ZCARD due"), "3");
 }
 
 TEST_F(PlacedWorkers, PauseAndContinueAtEveryNode) {
