@@ -14,8 +14,9 @@ import expected_failures
 from harness import RespError, encode, wait_for
 from hosts import fields
 from resources.memory_limit_test import peak_megabytes
-from resources.memory_share_test import MB, NOISE, SCRIPT, SEED, LimitedCluster, Mix, unenforced_limit
 from placement_harness import place
+from resources.memory_share_test import (MB, NOISE, SCRIPT, SEED, LimitedCluster, Mix,
+                                         unenforced_limit)
 
 SHARE = 256 * MB
 CLIENTS = 6

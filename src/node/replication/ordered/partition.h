@@ -84,8 +84,12 @@ class Partition {
   bool is_resident() const { return residence_ == Residence::kResident; }
   // Whether it is being copied here, or is leaving before its copy was finished.
   bool is_incomplete() const { return is_incomplete_; }
-  // Whether it is neither incomplete nor waiting to be deleted.
-  bool follows_log() const { return !is_incomplete_ && residence_ != Residence::kNone; }
+  // Whether it is neither incomplete nor waiting to be deleted. Until a group has applied its first
+  // placement, each voter has the whole log, even one that a later placement lists as arriving.
+  bool follows_log() const {
+    return residence_ != Residence::kNone &&
+           (!is_incomplete_ || (applied_config().placement == 0 && raft().votes()));
+  }
   // Whether new requests may use it.
   bool serves() const { return residence_ != Residence::kNone && !integrity_.quarantined(); }
   const raft::Config& applied_config() const { return state_.config; }
