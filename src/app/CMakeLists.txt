@@ -6,7 +6,6 @@ list(FILTER instruments EXCLUDE REGEX "_(flags|test)[.]cc$")
 kvorum_glob(partial partial/*.cc)
 
 find_package(spdlog REQUIRED)
-find_package(ZLIB REQUIRED)
 configure_file(common/version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/common/version.h)
 
 # The scenarios of `kvorum demo` become the rows of a table in a header.
@@ -23,7 +22,7 @@ kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}
   DEPS base model text access wire front rdb dynamo kv commands node store net client trace psync
        health
-  LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
+  LIBS OpenSSL::SSL fmt spdlog::spdlog edit
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 kvorum_cold(kvorum_app)
