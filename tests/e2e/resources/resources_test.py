@@ -119,7 +119,8 @@ class Resources(ServersTest):
         self.servers[1].wait()
         self.start_alone(f"reserve_bytes = {2 * shutil.disk_usage(self.dir).total}")
         self.wait_for_readiness("disk-full")
-        for command, reply in (("LPOP l", "1"), ("BRPOP l 1", ["l", "4"]), ("LTRIM l 0 0", "OK"),
+        self.assertFalse(self.ask(1, "BRPOP", "l", 0.1))  # a job's outcome could not be stored
+        for command, reply in (("LPOP l", "1"), ("RPOP l", "4"), ("LTRIM l 0 0", "OK"),
                                ("HDEL h a", 1), ("SREM s a", 1), ("ZPOPMIN z", ["a", "1"]),
                                ("HGETDEL h FIELDS 1 b", ["2"]), ("XTRIM x MAXLEN 0", 1)):
             self.assertEqual(self.ask(1, *command.split()), reply, command)
