@@ -45,6 +45,8 @@ class Front {
   virtual Status next() = 0;
   // Of the last kRequest, until the next call of feed(), keep() or next(). At least one argument.
   virtual std::span<const ByteView> args() const = 0;
+  // Whether the next request is a further read of the same client request.
+  virtual bool continues_read() const { return false; }
   // Of the last kRefused or kFatal.
   virtual const Error& error() const = 0;
 

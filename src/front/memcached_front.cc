@@ -202,7 +202,6 @@ Front::Status MemcachedFront::ask_key() {
 Front::Status MemcachedFront::change() {
   const auto& request = parser_.request();
   const bool cas = request.verb == Verb::kCas;
-  const bool probes = is_count(request.verb) && !merges_.has_value();
   change_ = Change{request.verb,
                    request.silent,
                    Bytes(request.keys[0]),
@@ -210,9 +209,9 @@ Front::Status MemcachedFront::change() {
                    cas ? request.unique : request.delta,
                    request.lifetime_s,
                    Bytes(request.flags),
-                   cas      ? Change::Stage::kSwap
-                   : probes ? Change::Stage::kProbe
-                            : Change::Stage::kRead,
+                   cas       ? Change::Stage::kSwap
+                   : merges_ ? first_read()
+                             : Change::Stage::kProbe,
                    0,
                    {},
                    cas ? Bytes(request.data) : Bytes()};
@@ -259,15 +258,23 @@ void MemcachedFront::add_lifetime(std::int64_t seconds, ByteView for_ever) {
   args_.push_back(lifetime_);
 }
 
+// With conflict=merge, the compare-and-set may be local too, and would accept a stale guess.
+MemcachedFront::Change::Stage MemcachedFront::first_read() const {
+  return merges_.value_or(true) ? Change::Stage::kRead : Change::Stage::kGuess;
+}
+
 bool MemcachedFront::adds() const { return is_count(change_->verb) && merges_.value_or(false); }
 
-// The reads before a compare-and-set decide its result, so no policy may make them stale.
+// The reads after a guess may decide the answer, so no policy may make them stale.
 Front::Status MemcachedFront::go_on_changing() {
   const Owed owed{Owed::Kind::kChange, false, false, false, {}};
   switch (change_->stage) {
     case Change::Stage::kProbe:
       change_->stage = Change::Stage::kProbing;
       return ask({"KV.RECEIPT", "KV.AT", "eventual", "EXISTS", change_->key}, owed);
+    case Change::Stage::kGuess:
+      change_->stage = Change::Stage::kGuessing;
+      return ask({"KV.AT", "eventual", "GET", change_->key}, owed);
     case Change::Stage::kRead:
       change_->stage = Change::Stage::kReading;
       return adds() ? ask({"GET", change_->key}, owed)
@@ -398,7 +405,12 @@ void MemcachedFront::on_change(const Reply& reply) {
     if (reply.kind == Kind::kInteger) {
       merges_ = reply.merges;
     }
-    change.stage = Change::Stage::kRead;
+    change.stage = first_read();
+    return;
+  }
+  if (change.stage == Change::Stage::kGuessing) {
+    const bool swaps = reply.kind == Kind::kBulk && !change_value(reply.text);
+    change.stage = swaps ? Change::Stage::kSwap : Change::Stage::kRead;
     return;
   }
   if (change.stage == Change::Stage::kReading) {
@@ -408,7 +420,12 @@ void MemcachedFront::on_change(const Reply& reply) {
     if (reply.kind != Kind::kBulk) {
       return end_change(other_reply(reply));
     }
-    return adds() ? choose_increment(reply.text) : change_value(reply.text);
+    if (adds()) {
+      return choose_increment(reply.text);
+    }
+    change.stage = Change::Stage::kSwap;
+    const auto refusal = change_value(reply.text);
+    return refusal ? end_change(*refusal) : void();
   }
   if (change.verb == Verb::kCas) {
     return on_cas(reply);
@@ -443,7 +460,7 @@ void MemcachedFront::on_cas(const Reply& reply) {
   }
 }
 
-void MemcachedFront::change_value(ByteView value) {
+std::optional<ByteView> MemcachedFront::change_value(ByteView value) {
   auto& change = *change_;
   change.old = value;
   switch (change.verb) {
@@ -456,7 +473,7 @@ void MemcachedFront::change_value(ByteView value) {
     default: {
       const auto number = parse_number<std::uint64_t>(value);
       if (!number) {
-        return end_change(kNotNumeric);
+        return kNotNumeric;
       }
       // As memcached has it: up with wrap-around, down to no less than 0.
       change.fresh =
@@ -466,9 +483,9 @@ void MemcachedFront::change_value(ByteView value) {
   }
   if (change.fresh.size() > options_.limits.value_bytes ||
       change.old.size() + change.fresh.size() > options_.request_bytes) {
-    return end_change("SERVER_ERROR object too large for cache");
+    return "SERVER_ERROR object too large for cache";
   }
-  change.stage = Change::Stage::kSwap;
+  return std::nullopt;
 }
 
 // A decr stops at 0, but concurrent ones can take the sum below that.

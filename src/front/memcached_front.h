@@ -2,8 +2,9 @@
 // bytes that Redis clients see; flags are its tag (model/command.h).
 //
 // append, prepend, incr and decr are a read and a compare-and-set, again while another writer comes
-// in between; so they are as atomic as memcached's. The number of gets and cas is the row's
-// version. With conflict=merge, incr and decr are a read and an INCRBY or DECRBY instead.
+// in between; so they are as atomic as memcached's. The first read is local, because the
+// compare-and-set verifies it. The number of gets and cas is the row's version.
+// With conflict=merge, incr and decr are a read and an INCRBY or DECRBY instead.
 // docs/reference/protocols.md has what differs.
 #pragma once
 
@@ -30,7 +31,7 @@ struct MemcachedOptions {
 class MemcachedFront final : public Front {
  public:
   // Answers that wait for earlier ones.
-  static constexpr std::size_t kMaxOwed = 4096;
+  static constexpr std::size_t kMaxOwed = 16384;
   // Reads and compares of one append, prepend, incr or decr, before it gives up.
   static constexpr int kMaxTries = 100;
 
@@ -40,6 +41,10 @@ class MemcachedFront final : public Front {
   void keep() override { parser_.keep(); }
   Status next() override;
   std::span<const ByteView> args() const override { return args_; }
+  bool continues_read() const override {
+    const auto verb = parser_.request().verb;
+    return keys_left_ && (verb == MemcachedVerb::kGet || verb == MemcachedVerb::kGets);
+  }
   const Error& error() const override { return no_error_; }
   ReplyWriter& writer() override { return replies_; }
   std::uint64_t replies() const override { return replies_.replies(); }
@@ -89,6 +94,8 @@ class MemcachedFront final : public Front {
     enum class Stage : std::uint8_t {
       kProbe,
       kProbing,
+      kGuess,
+      kGuessing,
       kRead,
       kReading,
       kSwap,
@@ -119,6 +126,7 @@ class MemcachedFront final : public Front {
   Status store();
   Status flush_all();
   Status go_on_changing();
+  Change::Stage first_read() const;
   void add_flags(ByteView flags);
   void add_lifetime(std::int64_t seconds, ByteView for_ever);
 
@@ -128,7 +136,8 @@ class MemcachedFront final : public Front {
   Bytes line_for(const Owed& owed, const Reply& reply) const;
   void on_change(const Reply& reply);
   void on_cas(const Reply& reply);
-  void change_value(ByteView value);
+  // Returns the answer if the value cannot be changed.
+  std::optional<ByteView> change_value(ByteView value);
   void choose_increment(ByteView value);
   // Whether the current change is an incr or decr in a keyspace with conflict=merge.
   bool adds() const;
@@ -148,7 +157,7 @@ class MemcachedFront final : public Front {
   bool get_failed_ = false;                     // its answer has ended with an error
   Reply flags_{ScalarReplies::Kind::kNil, {}};  // the tag and version from the last kFlags
   std::optional<Change> change_;
-  std::optional<bool> merges_;  // whether `main` has conflict=merge; the first incr or decr asks
+  std::optional<bool> merges_;  // whether `main` has conflict=merge; the first change asks
   std::deque<Owed> owed_;
   bool ending_ = false;
 };

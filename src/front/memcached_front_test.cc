@@ -158,6 +158,35 @@ TEST(Memcached, AChangeThatAnotherClientComesBetweenIsMadeAgain) {
   EXPECT_EQ(node.log.size(), 1 + 2 * 4u + 1);
 }
 
+TEST(Memcached, AChangeAsksOtherNodesOnlyForItsWrite) {
+  TestNode node;
+  node.rows = {{"n", {"1", {}}}};
+  EXPECT_EQ(talk(node, "incr n 1\r\nappend n 0 0 1\r\n0\r\n"), "2\r\nSTORED\r\n");
+  EXPECT_THAT(node.log,
+              ElementsAre("KV.RECEIPT KV.AT eventual EXISTS n", "KV.AT eventual GET n",
+                          "KV.CAS n 1 2 KEEPTTL", "KV.AT eventual GET n", "KV.CAS n 2 20 KEEPTTL"));
+}
+
+TEST(Memcached, AStaleValueDecidesNoChange) {
+  TestNode node;
+  node.rows = {{"a", {"5", {}}}, {"b", {"5", {}}}, {"c", {"5", {}}}};
+  node.stale = {{"a", "1"}, {"b", "text"}, {"c", Bytes(20, 'x')}, {"deleted", "1"}};
+  EXPECT_EQ(
+      talk(node, "incr a 1\r\nincr b 1\r\nappend c 0 0 1\r\n0\r\nincr deleted 1\r\nget c\r\n"),
+      "6\r\n6\r\nSTORED\r\nNOT_FOUND\r\nVALUE c 0 2\r\n50\r\nEND\r\n");
+}
+
+TEST(Memcached, OnlyTheKeysOfAPlainGetContinueARead) {
+  Bytes out;
+  const auto front = memcached()(out);
+  front->feed("get a b c\r\ngat 0 a\r\n");
+  for (const bool continues : {true, true, false, false, false}) {
+    ASSERT_EQ(front->next(), Front::Status::kRequest);
+    EXPECT_EQ(front->continues_read(), continues);
+  }
+  front->keep();
+}
+
 TEST(Memcached, CasStoresWhatNobodyChangedSinceItsGets) {
   TestNode node;
   node.errors = {{"e", {ErrorCode::kRefused, {}}}, {"m", {}}};
@@ -206,7 +235,7 @@ TEST(Memcached, AChangeIsGivenUpAfterManyTries) {
   EXPECT_EQ(talk(node, "append n 0 0 1\r\nx\r\nversion\r\n"),
             "SERVER_ERROR BUSY other clients keep changing the value; nothing was done\r\n"
             "VERSION 1.4.0\r\n");
-  EXPECT_EQ(node.log.size(), 2u * MemcachedFront::kMaxTries);
+  EXPECT_EQ(node.log.size(), 1 + 2u * MemcachedFront::kMaxTries);
 }
 
 TEST(Memcached, ErrorsOfTheNodeAreOneLineWithTheirCode) {

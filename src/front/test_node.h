@@ -28,6 +28,7 @@ class TestNode {
 
   std::map<Bytes, Row> rows;
   std::map<Bytes, Error> errors;  // of requests that name such a key
+  std::map<Bytes, Bytes> stale;   // what a GET at `eventual` finds instead
   std::size_t meddlings = 0;      // so often another client comes between a GET and a KV.CAS
   std::vector<Bytes> log;         // the requests, words joined by blanks
 
@@ -52,6 +53,9 @@ class TestNode {
           (row == rows.end() || std::to_string(row->second.version) != args[1])) {
         return reply.nil();
       }
+    }
+    if (args[0] == "KV.AT" && args[1] == "eventual" && stale.contains(args.back())) {
+      return reply.bulk(stale[args.back()]);
     }
     const auto wrapped = args[0] == "KV.AT" || args[0] == "KV.IF";
     run({args.begin() + (wrapped ? 2 : 0), args.end()}, reply);

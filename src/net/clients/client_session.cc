@@ -106,9 +106,10 @@ bool ClientSession::is_output_full() {
          (throttled_ && unsent > kThrottledOutputBytes);
 }
 
+// Reads with no write behind them reply only while the output has room, so they need no window.
 bool ClientSession::may_parse() {
-  return !closed_ && !closing_ && !cut_ && !fatal_ && !port_.paused() && open() < window_ &&
-         !is_output_full() && !is_queue_full();
+  return !closed_ && !closing_ && !cut_ && !fatal_ && !port_.paused() &&
+         (open() < window_ || front_->continues_read()) && !is_output_full() && !is_queue_full();
 }
 
 void ClientSession::parse() {

@@ -37,8 +37,9 @@ bool stores_value(const Command& command) {
 
 // A client of a protocol without passwords can neither send EXISTS nor choose a level.
 bool is_protocol_probe(const Session& session, const Command& command, const Request& request) {
-  return command.op == Op::kExists && !takes_passwords(session.door) && request.level_class &&
-         request.level_class->kind == LevelKind::kEventual;
+  return (command.op == Op::kExists || command.op == Op::kGet) && !takes_passwords(session.door) &&
+         request.level_class && request.level_class->kind == LevelKind::kEventual &&
+         request.receipt().source == LevelSource::kRequest;
 }
 
 bool is_django_page(ByteView key) {

@@ -15,7 +15,8 @@ bool inspects_key(const Command& command);
 // Whether it is a write that does more than delete a key or change its TTL.
 bool stores_value(const Command& command);
 
-// Whether it is the local read with which the memcached front end learns the keyspace's type.
+// Whether it is a local read with which the memcached front end learns the keyspace's type, or
+// guesses the value for a compare-and-set.
 bool is_protocol_probe(const Session& session, const Command& command, const Request& request);
 
 // Django's cache_page writes two keys after a miss of either: a page and its list of headers.

@@ -180,7 +180,8 @@ inline void AuditRecorder::count_seen(SampleClass which) {
 }
 
 void AuditRecorder::on_admitted(const Session& session, const Command& command, Request& request) {
-  if ((command.op != Op::kGet && command.op != Op::kSet) || !recording_->sample.prefix.empty()) {
+  if ((command.op != Op::kGet && command.op != Op::kSet) || !recording_->sample.prefix.empty() ||
+      !takes_passwords(session.door)) {
     return admit_any(session, command, request);
   }
   const auto which = sample_class_of(request);
