@@ -13,6 +13,7 @@
 #include "dynamo/merge/patch.h"
 #include "health/node_status.h"
 #include "node/base/cluster/metadata.h"
+#include "node/base/session/immediate.h"
 #include "node/base/session/session.h"
 #include "node/node.h"
 #include "raft/raft.h"
@@ -137,7 +138,8 @@ class ActivityLog::LoggedRequest final : public node::RequestTrace {
     }
     const auto* const keyspace = log_.metadata_->keyspaces().find(session.keyspace);
     const bool is_queued =
-        pending.is_part() && pending.row != nullptr && pending.row->handler != Handler::kMulti;
+        dynamic_cast<const node::TransactionPart*>(pending.request.get()) != nullptr &&
+        pending.row != nullptr && pending.row->handler != Handler::kMulti;
     log_.print_(
         accesses_data_ ? node::LogLevel::kInfo : node::LogLevel::kDebug,
         fmt::format("request   {}: {}  keyspace={}{} client={}", text_,

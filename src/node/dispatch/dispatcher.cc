@@ -312,8 +312,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
     auto request = deps_.pubsub.intercept(session, *parsed, args, is_wrapped);
     if (!request || *request != nullptr) {
       return request.map([&](RequestPtr& made) {
-        pending.request = std::move(made);
-        enqueue(session, pending, parsed->command);
+        admit_intercepted(session, parsed->command, std::move(made), pending);
       });
     }
   }
@@ -416,6 +415,27 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& 
   if (deps_.admission.may_limit<AdmissionStage::kQueue>(&command, &pending)) [[unlikely]] {
     return enqueue_large(session, pending, command);
   }
+  enqueue(session, pending, command);
+}
+
+void Dispatcher::admit_intercepted(Session& session, Command& command, RequestPtr request,
+                                   Pending& pending) {
+  // The lanes of the Cluster port keep no order between partitions.
+  const bool may_join =
+      request->kind == Request::Kind::kPublish &&
+      (session.door != Door::kCluster || !deps_.cluster_port.slots().is_sharded());
+  if (const auto log =
+          may_join ? deps_.pubsub.choose_log(session, static_cast<PublishRequest&>(*request))
+                   : std::nullopt) {
+    Terms terms;
+    terms.met = Level{.kind = LevelKind::kLinearizable};
+    terms.partition = *log;
+    // A limit on writes must not refuse it.
+    if (auto write = deps_.router.route_here(session, command, terms)) {
+      return submit(session, command, std::move(*write), pending);
+    }
+  }
+  pending.request = std::move(request);
   enqueue(session, pending, command);
 }
 

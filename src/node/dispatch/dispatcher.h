@@ -102,6 +102,8 @@ class Dispatcher {
   Result<void> admit_command(Session& session, const Invocation& call, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, const Wrappers& around,
                                   Pending& pending);
+  // For a request from PubSubHooks::intercept().
+  void admit_intercepted(Session& session, Command& command, RequestPtr request, Pending& pending);
   // Where all paths end.
   void submit(Session& session, Command& command, RequestPtr&& routed, Pending& pending);
   void admit_node_command(Session& session, Handler handler, const Invocation& call,

@@ -559,8 +559,11 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
                                 : ScatterRead::Inspection::kAll;
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms, inspection);
   }
-  return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
-                                          std::optional(around.context), std::move(mixed));
+  auto made =
+      make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
+                                       std::optional(around.context), std::move(mixed));
+  each_key(command, [&](ByteView key) { static_cast<LeaderlessOperation&>(*made).add_key(key); });
+  return made;
 }
 
 }  // namespace kvorum::node

@@ -3,18 +3,17 @@
 #include <memory>
 
 #include "base/check.h"
+#include "node/base/session/immediate.h"
 
 namespace kvorum::node {
 namespace {
 
-class LocalCommand final : public Request {
+template <class Base>
+class LocalCommand final : public Base {
  public:
-  LocalCommand(Sessions& sessions, Handler handler, const Handlers::Reply& run, Args args)
-      : Request(Kind::kImmediate),
-        sessions_(sessions),
-        handler_(handler),
-        run_(run),
-        packed_(pack(args)) {}
+  LocalCommand(auto base, Sessions& sessions, Handler handler, const Handlers::Reply& run,
+               Bytes packed)
+      : Base(base), sessions_(sessions), handler_(handler), run_(run), packed_(std::move(packed)) {}
   void reply(Session& session) override {
     const auto args = unpack(packed_);
     auto& writer = sessions_.reply(session);
@@ -41,11 +40,20 @@ Result<RequestPtr> Handlers::make_request(Handler handler, Args args) const {
       return request;
     }
   }
-  return std::make_unique<LocalCommand>(sessions_, handler, found->second.reply, args);
+  return make_immediate(handler, args);
 }
 
 RequestPtr Handlers::make_immediate(Handler handler, Args args) const {
-  return std::make_unique<LocalCommand>(sessions_, handler, bound_.at(handler).reply, args);
+  constexpr std::size_t kPassiveReplyBytes = 32;  // besides the arguments
+  const auto& binding = bound_.at(handler);
+  auto packed = pack(args);
+  if (binding.is_passive) {
+    const auto reply_bytes = kPassiveReplyBytes + packed.size();
+    return std::make_unique<LocalCommand<PassiveRequest>>(reply_bytes, sessions_, handler,
+                                                          binding.reply, std::move(packed));
+  }
+  return std::make_unique<LocalCommand<Request>>(Request::Kind::kImmediate, sessions_, handler,
+                                                 binding.reply, std::move(packed));
 }
 
 }  // namespace kvorum::node

@@ -25,6 +25,11 @@ class Handlers {
   explicit Handlers(Sessions& sessions) : sessions_(sessions) {}
 
   void on_reply(Handler handler, Reply reply) { bound_[handler].reply = std::move(reply); }
+  // For a PassiveRequest, whose reply is at most a little longer than its arguments.
+  void on_passive_reply(Handler handler, Reply reply) {
+    on_reply(handler, std::move(reply));
+    bound_[handler].is_passive = true;
+  }
   void on_request(Handler handler, Factory factory) {
     bound_[handler].factory = std::move(factory);
   }
@@ -37,6 +42,7 @@ class Handlers {
   struct Binding {
     Reply reply;
     Factory factory;
+    bool is_passive = false;
   };
 
   Sessions& sessions_;

@@ -36,16 +36,30 @@ class LocalReply final : public Request {
   std::function<void(ReplyWriter&)> write_;
 };
 
-// The reply to MULTI, to a command queued after it, or to CLIENT CACHING. It does not interrupt
-// pipelining.
-class TransactionPart final : public Request {
+// A request whose reply depends on no data, and that has no effect left. It waits only for its turn
+// to reply, so the requests around it overlap as if it were not there. It is never a setting.
+class PassiveRequest : public Request {
+ public:
+  static constexpr Kind kKind = Kind::kPassive;
+
+  explicit PassiveRequest(std::size_t reply_bytes) : Request(kKind), reply_bytes_(reply_bytes) {}
+  // Other types of request expect that nothing has started behind them.
+  bool may_follow(Session& session, const Request& ahead) final {
+    return session.started_in || session.only_reads || ahead.kind == kKind ||
+           ahead.kind == Kind::kLeaderless || ahead.kind == Kind::kPublish;
+  }
+  std::size_t reply_bytes() const { return reply_bytes_; }
+
+ private:
+  std::size_t reply_bytes_;
+};
+
+// The reply to MULTI, to a command queued after it, or to CLIENT CACHING.
+class TransactionPart final : public PassiveRequest {
  public:
   // `status` is a literal.
   TransactionPart(Sessions& sessions, ByteView status)
-      : Request(Kind::kTransactionPart), sessions_(sessions), status_(status) {}
-  bool may_follow(Session& session, const Request&) override {
-    return session.started_in.has_value();
-  }
+      : PassiveRequest(sizeof("+QUEUED\r\n") - 1), sessions_(sessions), status_(status) {}
   void reply(Session& session) override { sessions_.reply(session).status(status_); }
 
  private:

@@ -11,16 +11,23 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kPartReplyBytes = 9;  // +QUEUED
-
 Error behind_timeout() {
   return {ErrorCode::kTimeout,
           "an earlier request of this connection took too long; nothing was done"};
 }
 
+// `ahead` is the last request that has started.
+bool may_start_behind(Session& session, Session::Queue::iterator ahead, Request& request) {
+  while (ahead->is_passive() && request.kind != PassiveRequest::kKind &&
+         ahead != session.queue.begin()) {
+    --ahead;
+  }
+  return request.may_follow(session, *ahead->request);
+}
+
 bool may_follow_last(Session& session, Request& request) {
-  const auto& last = *--session.queue.end();  // back() uses the slower random access
-  return last.started && request.may_follow(session, *last.request);
+  const auto last = --session.queue.end();  // back() uses the slower random access
+  return last->started && may_start_behind(session, last, request);
 }
 
 }  // namespace
@@ -72,8 +79,8 @@ void Pipeline::advance(Session& session) {
     }
   }
   while (session.started < session.queue.size() &&
-         session.queue[session.started].request->may_follow(
-             session, *session.queue[session.started - 1].request)) {
+         may_start_behind(session, session.queue.nth(session.started - 1),
+                          *session.queue[session.started].request)) {
     start_next(session);
   }
   if (session.ends && session.queue.empty()) {
@@ -253,20 +260,21 @@ void Pipeline::start(Session& session, Pending& pending, const Command& command)
   const auto& request = *pending.request;
   const bool is_first = session.started == 0;
   const bool is_read = request.kind == Request::Kind::kOrderedRead;
-  session.only_reads = is_read && request.partition && (is_first || session.only_reads);
   if (is_first) {
     session.saw_newer_in.reset();
+    session.started_in.reset();
+    session.only_reads = is_read;
   }
   if (request.kind == Request::Kind::kOrderedWrite) {
     session.up_to_write = session.started + 1;
   }
-  if (!pending.is_part()) {
+  if (const auto* const passive = pending.as<PassiveRequest>()) {
+    pending.owed = passive->reply_bytes();
+    session.owed += pending.owed;
+  } else {
     const bool changes = is_read && !is_first && request.partition != session.started_in;
     session.started_in = changes ? std::nullopt : request.partition;
-  } else {
-    pending.owed = kPartReplyBytes;
-    session.owed += pending.owed;
-    session.started_in = session.started == 0 ? std::nullopt : session.started_in;
+    session.only_reads = session.only_reads && is_read && request.partition;
   }
   if (request.may_redirect) [[unlikely]] {
     session.started_in.reset();

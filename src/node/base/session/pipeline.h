@@ -1,5 +1,5 @@
-// The order on a connection: commands take effect and are answered in the order sent, at any
-// consistency level. Also owns deadlines, cancellation and push messages.
+// The order on a connection: commands start and are answered in the order sent, and each type of
+// request decides what it may overlap. Also owns deadlines, cancellation and push messages.
 #pragma once
 
 #include <functional>

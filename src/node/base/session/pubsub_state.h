@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 
+#include "base/time.h"
 #include "model/entry.h"
 #include "model/levels/receipt.h"
 #include "node/base/options.h"
@@ -51,8 +52,12 @@ struct TrackingMode {
 struct PubSubState {
   std::array<std::uint32_t, 3> subscriptions{};  // channels, patterns, shard channels
   TrackingMode tracking;
-  std::optional<PartitionId> published_in;  // by its last transaction or script, possibly
+  std::optional<PartitionId> published_in;  // the log that may have its last message
   std::uint64_t awaited_subscription = 0;   // by its last SubscriptionBarrier
+  // The number of the last form of SUBSCRIBE or UNSUBSCRIBE that has arrived. It wraps, and skips
+  // 0.
+  std::uint16_t last_change = 0;
+  Instant caught_up_as_of = Instant::min();  // when the last completed rounds of one began
 
   bool is_subscribed() const {
     return (subscriptions[0] | subscriptions[1] | subscriptions[2]) != 0;

@@ -41,7 +41,7 @@ class Request {
   enum class Kind : std::uint8_t {
     kOther,
     kImmediate,
-    kTransactionPart,
+    kPassive,  // see PassiveRequest
     kDeferred,
     kPublish,
     kOrderedRead,
@@ -76,7 +76,8 @@ class Request {
 
   // The fast path, tried before the request is queued. Returns whether it has replied.
   virtual bool reply_at_once(Session&, const Command&) { return false; }
-  // Whether it may start while the request ahead of it is still in progress.
+  // Whether it may start while the request ahead of it is still in progress. Passive requests
+  // in between do not count.
   virtual bool may_follow(Session&, const Request& /*ahead*/) { return false; }
   // Whether it has to be routed again before it starts, if it has waited in the queue.
   virtual bool needs_new_route() const { return false; }
@@ -111,7 +112,7 @@ class Request {
 
   // Whether it is ready as soon as it is first in its queue.
   bool is_immediate() const {
-    return kind == Kind::kImmediate || kind == Kind::kTransactionPart || kind == Kind::kDeferred;
+    return kind == Kind::kImmediate || kind == Kind::kPassive || kind == Kind::kDeferred;
   }
 
   bool is_blocking() const { return kind == Kind::kBlocking || kind == Kind::kForwardedBlocking; }
@@ -184,6 +185,7 @@ struct Pending {
   struct Accounted {
     bool in_quota = false;
     bool in_monitor = false;
+    std::uint16_t subscription_change = 0;  // its number, see PubSubState::last_change
   };
 
   RequestPtr request;
@@ -211,9 +213,11 @@ struct Pending {
   }
   // The error for giving up on the request.
   Error failure(const Error& error) const { return is_once ? unknown_outcome(error) : error; }
-  bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
+  bool is_passive() const { return request->kind == Request::Kind::kPassive; }
   // Whether all that is left to do is to write its reply.
-  bool is_answered() const { return is_part() || request->kind == Request::Kind::kStreamedReply; }
+  bool is_answered() const {
+    return is_passive() || request->kind == Request::Kind::kStreamedReply;
+  }
   template <class Type>
   Type* as() const {
     return request->kind == Type::kKind ? static_cast<Type*>(request.get()) : nullptr;

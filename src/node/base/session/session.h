@@ -15,6 +15,7 @@
 #include "node/base/options.h"
 #include "node/base/session/connections.h"
 #include "node/base/session/lane_outlet.h"
+#include "node/base/session/open_keys.h"
 #include "node/base/session/pubsub_state.h"
 #include "node/base/session/request.h"
 #include "node/base/session/transaction.h"
@@ -48,9 +49,7 @@ struct Session {
     dynamo::Context context;         // belongs to the last receipt
     std::vector<NodeId> waited_for;  // other nodes that the last `session` read asked
     dynamo::Token token;             // what the session has seen
-    std::size_t open_reads = 0;      // started and not done
-    std::size_t open_remote = 0;     // the same, if a later request could overtake them
-    std::size_t open_reading = 0;    // writes that read other replicas first
+    OpenKeys open;
   };
   // What CLIENT sets and reports, besides the name.
   struct Client {

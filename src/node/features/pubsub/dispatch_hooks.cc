@@ -9,6 +9,7 @@
 #include "commands/rights.h"
 #include "model/cluster/meta.h"
 #include "model/keys.h"
+#include "model/levels/level_table.h"
 #include "node/base/session/immediate.h"
 
 namespace kvorum::node {
@@ -44,15 +45,38 @@ void add_read_keys(const Command& command, std::vector<ByteView>& keys) {
   }
 }
 
-// Null for any command but SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
-const SubscribeForm* subscribing_form(ByteView command) {
+// Null for a command that neither subscribes nor unsubscribes.
+const SubscribeForm* subscribe_form(ByteView command) {
   const auto* const spec = find_command(command);
   for (const auto& form : kSubscribeForms) {
-    if (spec != nullptr && spec->handler == form.handler && form.subscribes) {
+    if (spec != nullptr && spec->handler == form.handler) {
       return &form;
     }
   }
   return nullptr;
+}
+
+bool is_subscribing(const SubscribeForm* form) { return form != nullptr && form->subscribes; }
+
+// The partition of the last requests in the queue, if one of them waits for its leader anyway.
+std::optional<PartitionId> awaited_log(const Session& session) {
+  std::optional<PartitionId> partition;
+  for (auto ahead = session.queue.rbegin(); ahead != session.queue.rend(); ++ahead) {
+    const auto& request = *ahead->request;
+    if (ahead->is_passive()) {
+      continue;
+    }
+    const bool is_write = request.kind == Request::Kind::kOrderedWrite;
+    if ((!is_write && request.kind != Request::Kind::kOrderedRead) || !request.partition ||
+        request.may_redirect || (partition && partition != request.partition)) {
+      break;
+    }
+    partition = request.partition;
+    if (is_write || is_linearizable(static_cast<const DataRequest&>(request).terms().met)) {
+      return partition;
+    }
+  }
+  return std::nullopt;
 }
 
 bool may_run_command(const Session& session, Args args) {
@@ -85,9 +109,13 @@ void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
   if (pending.upcoming != nullptr && !is_of_user(*pending.upcoming, session)) {
     pending.upcoming = nullptr;  // a login ahead of it has changed whose reads must wait for it
   }
-  const auto* const form = pending.upcoming == nullptr ? subscribing_form(args[0]) : nullptr;
+  const auto* const form = pending.upcoming == nullptr ? subscribe_form(args[0]) : nullptr;
+  if (auto& number = pending.accounted.subscription_change; form != nullptr && number == 0) {
+    number = static_cast<std::uint16_t>(session.pubsub.last_change % UINT16_MAX + 1);
+    session.pubsub.last_change = number;
+  }
   const auto names = args.subspan(1);
-  if (form == nullptr || session.door == Door::kSentinel || !may_run_command(session, args) ||
+  if (!is_subscribing(form) || session.door == Door::kSentinel || !may_run_command(session, args) ||
       !std::ranges::all_of(names, [&](ByteView name) {
         return Subscriptions::is_authorized(session, form->kind, name);
       })) {
@@ -105,7 +133,7 @@ void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
 void PubSubHooks::on_deferred_again(Session& session, Pending& pending) {
   const auto& deferred = *pending.as<Deferred>();
   if (pending.upcoming != nullptr ? !is_of_user(*pending.upcoming, session)
-                                  : subscribing_form(deferred.name()) != nullptr) {
+                                  : is_subscribing(subscribe_form(deferred.name()))) {
     on_parsed(session, deferred.args(), pending);
   }
 }
@@ -176,6 +204,23 @@ Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed
       deps_.requests.sessions, [subscribers, packed = pack(args.subspan(1))](ReplyWriter& reply) {
         subscribers.describe(unpack(packed), reply);
       });
+}
+
+std::optional<PartitionId> PubSubHooks::choose_log(Session& session, PublishRequest& plain) const {
+  const auto partition = awaited_log(session);
+  const auto* const replica = partition ? deps_.requests.partitions.find(*partition) : nullptr;
+  // The connection's next message could overtake one that the leader of a placed partition relays.
+  if (replica == nullptr || RelayedLogs::covers(*replica)) {
+    return std::nullopt;
+  }
+  auto& previous = session.pubsub.published_in;
+  if (previous && previous != partition && deps_.requests.relay.has_subscribers()) {
+    // Behind a PublishBarrier, it would need a commit of its own.
+    plain.await_logged_messages();
+    previous.reset();
+    return std::nullopt;
+  }
+  return previous = partition;
 }
 
 void PubSubHooks::note_reads(const Session& session, const Command& command,

@@ -33,6 +33,10 @@ class PubSubHooks {
   // prefix such as KV.AT.
   Result<RequestPtr> intercept(Session& session, const Parsed& parsed, Args args, bool wrapped);
 
+  // For a PUBLISH that is about to be queued as `plain`. Returns the partition whose log takes it
+  // instead, as in a transaction, so that it does not interrupt a pipeline to that partition.
+  std::optional<PartitionId> choose_log(Session& session, PublishRequest& plain) const;
+
   // If the command subscribes, it holds the matching messages from now on.
   void on_parsed(Session& session, Args args, Pending& pending);
   // The same after a setting ahead of it, such as AUTH, which may have permitted its channels.

@@ -18,7 +18,10 @@ Result<void> PublishRequest::start(Session& session, const Command& command) {
   const auto sent = deps_.relay.publish(message);
   receivers_ = static_cast<std::int64_t>(sent.subscribers +
                                          deps_.local.hold_and_deliver(message, {true, session.id}));
-  ticket_ = sent.queued ? deps_.relay.wait(session.id) : 0;
+  if (is_barrier_) {
+    deps_.relay.send_barriers();
+  }
+  ticket_ = sent.queued || is_barrier_ ? deps_.relay.wait(session.id) : 0;
   return {};
 }
 
@@ -87,30 +90,49 @@ Result<void> SubscribeRequest::start(Session& session, const Command&) {
     start_ = {upcoming_, &upcoming_->start};
     return {};
   }
-  // Only a subscription needs certainty. Its end waits for the messages that this node knows of.
-  if (form_.subscribes || deps_.partitions.any([](const Partition& partition) {
-        return partition.lag() > 0 || partition.machine().applied() < partition.raft().last_index();
-      })) {
-    start_ =
-        std::make_shared<SubscriptionStart>(deps_.partitions, session.id, deps_.runtime.now().mono);
+  // Only a subscription needs certainty. Its end waits for the messages that this node knows of,
+  // unless an earlier command has done so since it arrived.
+  const auto is_behind = [](const Partition& partition) {
+    return partition.lag() > 0 || partition.machine().applied() < partition.raft().last_index();
+  };
+  if (form_.subscribes || (session.queue.front().arrived >= session.pubsub.caught_up_as_of &&
+                           deps_.partitions.any(is_behind))) {
+    started_at_ = deps_.runtime.now().mono;
+    start_ = std::make_shared<SubscriptionStart>(deps_.partitions, session.id, started_at_);
   }
   return {};
 }
 
 bool SubscribeRequest::ready(Session& session) {
-  if (ticket_ == 0 && has_caught_up()) {
+  if (!has_changed_ && has_caught_up()) {
     change(session);
+    has_changed_ = true;
+    if (upcoming_ == nullptr && start_ && start_->is_reached()) {
+      session.pubsub.caught_up_as_of = started_at_;
+    }
     if (form_.subscribes && start_ && !start_->is_reached()) {
       deps_.logged.on_early_subscription(session.id, *start_);
     }
     incidents_ = upcoming_ != nullptr ? upcoming_->incidents : deps_.relay.incidents();
-    ticket_ = deps_.relay.wait(session.id);
+    ticket_ = awaited_ticket(session);
+    if (!deps_.relay.is_settled(ticket_)) {
+      deps_.relay.wait(session.id, ticket_);
+    }
     timeout = kNoTimeout;
     if (upcoming_ != nullptr && admitted_) {
       deps_.local.deliver_held(*upcoming_);
     }
   }
-  return ticket_ != 0 && deps_.relay.is_settled(ticket_);
+  return has_changed_ && deps_.relay.is_settled(ticket_);
+}
+
+Relay::Ticket SubscribeRequest::awaited_ticket(const Session& session) const {
+  const bool is_last =
+      session.queue.front().accounted.subscription_change == session.pubsub.last_change;
+  if (is_last || (form_.subscribes && upcoming_ == nullptr)) {
+    return deps_.relay.ticket();
+  }
+  return form_.subscribes ? upcoming_->ticket : 0;
 }
 
 void SubscribeRequest::reply(Session& session) {

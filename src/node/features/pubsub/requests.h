@@ -48,6 +48,8 @@ class PublishRequest final : public Request {
   bool may_follow(Session&, const Request& ahead) override {
     return ahead.kind == Kind::kPublish && !deps_.relay.is_congested();
   }
+  // It also does the work of a PublishBarrier.
+  void await_logged_messages() { is_barrier_ = true; }
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session&) override { return ticket_ == 0 || deps_.relay.is_settled(ticket_); }
   void reply(Session& session) override { deps_.sessions.reply(session).integer(receivers_); }
@@ -56,6 +58,7 @@ class PublishRequest final : public Request {
   const PubSubDeps& deps_;
   Relay::Ticket ticket_ = 0;
   std::int64_t receivers_ = 0;
+  bool is_barrier_ = false;
 };
 
 // Not a client's request, and has no reply. It goes between two writes of a connection that may
@@ -97,7 +100,8 @@ class SubscriptionBarrier final : public Request {
 };
 
 // All forms of SUBSCRIBE and UNSUBSCRIBE. It lets the logs catch up, so that earlier messages count
-// as earlier; then changes the subscriptions; and replies once the other nodes know.
+// as earlier; then changes the subscriptions; and replies once the other nodes know. Of several in
+// a pipeline, only the last one waits until they also have the exact numbers of subscribers.
 class SubscribeRequest final : public Request {
  public:
   static constexpr Duration kCatchUpTimeout = 1s;
@@ -108,7 +112,7 @@ class SubscribeRequest final : public Request {
   void reply(Session& session) override;
   std::optional<Error> cancel(Session&) override;
   // Holds messages back until the client has its confirmation.
-  bool is_streaming() const override { return ticket_ != 0; }
+  bool is_streaming() const override { return has_changed_; }
   std::size_t held_bytes() const override {
     return names_.capacity() * sizeof(Bytes) + counts_.capacity() * sizeof(counts_[0]);
   }
@@ -116,6 +120,8 @@ class SubscribeRequest final : public Request {
  private:
   bool has_caught_up();
   void change(Session& session);
+  // What the other nodes must have acknowledged before the reply.
+  Relay::Ticket awaited_ticket(const Session& session) const;
   std::int64_t subscription_count(const Session& session) const;
 
   const PubSubDeps& deps_;
@@ -125,7 +131,9 @@ class SubscribeRequest final : public Request {
   std::vector<std::int64_t> counts_;                // after each name
   std::shared_ptr<UpcomingSubscription> upcoming_;  // null unless it holds messages
   std::shared_ptr<SubscriptionStart> start_;
+  Instant started_at_;
   bool timed_out_ = false;
+  bool has_changed_ = false;
   std::uint64_t incidents_ = 0;  // Relay::incidents() before its first message
   Relay::Ticket ticket_ = 0;
   Result<void> admitted_;

@@ -87,10 +87,6 @@ void Coordinator::on_done(ConnId conn, std::uint64_t id) {
     return;
   }
   deps_.leaderless.requests().charge(id, *session->account);
-  const auto& request = deps_.leaderless.requests().request(id);
-  session->leaderless.open_reads -= request.write ? 0 : 1;
-  session->leaderless.open_remote -= request.remote ? 1 : 0;
-  session->leaderless.open_reading -= request.reads_first ? 1 : 0;
   // What stands behind others is answered with them, unless something waits for it to begin.
   // A first request of another type may be the listing that made this read.
   const auto* first = session->queue.front().as<LeaderlessOperation>();

@@ -21,6 +21,8 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kLargeReadBytes = std::size_t{64} << 10;
+// Per connection, because each may hold almost kLargeReadBytes until it replies.
+constexpr std::size_t kMaxStartedReads = 1024;
 constexpr std::size_t kSmallRecordBytes = 512;  // on average
 
 // Without its arguments: what the answer to a request that is with the core needs of it.
@@ -73,14 +75,19 @@ bool LeaderlessOperation::reply_at_once(Session& session, const Command& command
 }
 
 bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
-  if (session.leaderless.open_reading > 0 &&
-      (!writes() || mixed_ != nullptr || counts(session).read_before_write() == 0)) {
+  if (ahead.kind != kKind || terms_.in_session ||
+      static_cast<const LeaderlessOperation&>(ahead).large_read_ != nullptr) {
     return false;
   }
-  return ahead.kind == kKind &&
-         static_cast<const LeaderlessOperation&>(ahead).large_read_ == nullptr &&
-         session.leaderless.open_remote == 0 && !terms_.in_session &&
-         (writes() ? session.leaderless.open_reads == 0 : !deps_.leaderless.core().writes_wait());
+  const auto& open = session.leaderless.open;
+  if (!writes() && (deps_.leaderless.core().writes_wait() || session.started >= kMaxStartedReads ||
+                    open.remote_reads() >= kMaxRemoteReads ||
+                    (open.remote_reads() > 0 && deps_.sessions.memory().is_half_full()))) {
+    return false;
+  }
+  const bool reads_first = writes() && mixed_ == nullptr && counts(session).read_before_write() > 0;
+  return !open.has_any(ordered_keys(),
+                       {.is_read = writes(), .is_remote = true, .reads_first = !reads_first});
 }
 
 std::size_t LeaderlessOperation::value_bytes(const Keyspace& keyspace,
@@ -167,9 +174,10 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
     id_ = requests.begin(session.id, keyspace, command, counts(session), seen_, now, counts_of);
   }
   const auto& request = requests.request(id_);
-  session.leaderless.open_reads += request.write ? 0 : 1;
-  session.leaderless.open_remote += request.remote ? 1 : 0;
-  session.leaderless.open_reading += request.reads_first ? 1 : 0;
+  use_ = {!request.write, request.remote, request.reads_first};
+  if (use_.any()) {
+    session.leaderless.open.add(ordered_keys(), use_);
+  }
   if (saved_command.empty()) {
     encode_for_answer(command, saved_command);
   } else if (saved_command.size() >= kLargeReadBytes && blocks_ == nullptr) {
@@ -237,6 +245,9 @@ void LeaderlessOperation::reply_local(Session& session) {
 void LeaderlessOperation::reply(Session& session) {
   if (is_local()) {
     return reply_local(session);
+  }
+  if (use_.any()) {
+    session.leaderless.open.remove(ordered_keys(), use_);
   }
   const auto command = decoded(saved_command);
   const auto* keyspace = deps_.keyspaces.of(session);

@@ -1,6 +1,7 @@
 // A read or write of keys in a leaderless keyspace.
 #pragma once
 
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -8,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/checksum.h"
 #include "dynamo/core.h"
 #include "dynamo/records/version.h"
 #include "model/command.h"
@@ -38,6 +40,9 @@ Share share_in(const Terms& terms);
 class LeaderlessOperation final : public DataRequest {
  public:
   static constexpr Kind kKind = Kind::kLeaderless;
+  // Per connection. This node cannot know the size of their values, and holds them until they
+  // reply.
+  static constexpr std::size_t kMaxRemoteReads = 128;
   // Shared by all requests of this type, which it outlives.
   struct Deps {
     Runtime& runtime;
@@ -60,10 +65,11 @@ class LeaderlessOperation final : public DataRequest {
         mixed_(std::move(mixed)) {}
 
   bool reply_at_once(Session& session, const Command& command) override;
-  // A replica handles its own requests in order, so a read sees the writes ahead of it, and a write
-  // only has to wait for open reads. A request that another node coordinates, or that waits for a
-  // timestamp, could be overtaken. Writes that read first keep their order only among
-  // themselves. A session's token is known only when all ahead are done.
+  // Only requests that share a key keep their order. A replica handles its own requests in order,
+  // so a read sees the writes ahead of it, and a write only has to wait for open reads. A request
+  // that another node coordinates, or that waits for a timestamp, could be overtaken. Writes that
+  // read first keep their order only among themselves. A request in a session keeps its order with
+  // all keys, and its token is known only when all ahead are done.
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override {
@@ -81,6 +87,8 @@ class LeaderlessOperation final : public DataRequest {
   }
   std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
 
+  // For each key of its command, before it is queued.
+  void add_key(ByteView key) { keys_.push_back(checksum(key)); }
   std::uint64_t id() const { return id_; }
   bool has_context() const { return seen_.has_value(); }
   // Before it starts. It fills in the keys' versions when it replies.
@@ -99,6 +107,10 @@ class LeaderlessOperation final : public DataRequest {
   std::size_t value_bytes(const Keyspace& keyspace, const Command& command) const;
   bool is_large_read_done(Session& session);
   Result<void> begin(Session& session, const Command& command);
+  OpenKeys::Keys ordered_keys() const {
+    return terms_.in_session ? OpenKeys::Keys(&OpenKeys::kAllKeys, 1)
+                             : OpenKeys::Keys(keys_.data(), keys_.size());
+  }
   bool writes() const { return access == Access::kWrite; }
   // Whether it has started, and needs no replica.
   bool is_local() const { return blocks_ != nullptr && blocks_->blocks().empty(); }
@@ -125,6 +137,8 @@ class LeaderlessOperation final : public DataRequest {
   std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
   std::uint32_t handshakes_ = deps_.leaderless.handshakes();        // when it arrived
   bool syncs_ = false;                                              // when it started
+  OpenKeys::Use use_;                                               // the same
+  boost::container::small_vector<std::uint64_t, 1> keys_;
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;

@@ -68,7 +68,7 @@ std::size_t read_reply_bytes(Partition& partition, const OrderedRead& read) {
 // The reads directly behind the first request have relied on it for their ReadIndex round.
 void restart_reads_behind(const Session& session) {
   for (std::size_t i = 1; i < session.started; ++i) {
-    if (session.queue[i].is_part()) {
+    if (session.queue[i].is_passive()) {
       continue;
     }
     auto* read = session.queue[i].as<OrderedRead>();
@@ -315,7 +315,7 @@ boost::container::small_vector<Partition*, 4> OrderedWrite::targets() const {
 std::size_t OrderedWrite::count_reads_ahead(Session& session) {
   for (auto i = session.started; i > 0; --i) {
     auto& ahead = session.queue[i - 1];
-    if (ahead.is_part()) {
+    if (ahead.is_passive()) {
       continue;
     }
     const auto* read = ahead.as<OrderedRead>();

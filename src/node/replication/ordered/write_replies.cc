@@ -125,15 +125,15 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   const auto next_read = [session] {
     return session->queue.empty() ? nullptr : session->queue.front().as<OrderedRead>();
   };
-  const auto is_part = [session] {
-    return !session->queue.empty() && session->queue.front().is_part();
+  const auto is_passive = [session] {
+    return !session->queue.empty() && session->queue.front().is_passive();
   };
-  while ((is_part() || (next_read() != nullptr && next_read()->is_behind_write() &&
-                        !next_read()->needs_task(*session))) &&
+  while ((is_passive() || (next_read() != nullptr && next_read()->is_behind_write() &&
+                           !next_read()->needs_task(*session))) &&
          deps_.sessions.has_room(*session)) {
     deps_.pipeline.reply_first(*session);
   }
-  if (session->queue.size() > session->started || next_read() != nullptr || is_part() ||
+  if (session->queue.size() > session->started || next_read() != nullptr || is_passive() ||
       session->ends || session->owed > OrderedWrite::kOwedBytes) {  // as with a deferred write
     deps_.runtime.wake(conn);
   }

@@ -160,8 +160,6 @@ void Listing::read(Session& session, const Command& exists) {
   } else {
     read_id_ = requests.begin(session.id, keyspace, exists, counts, std::nullopt, now);
   }
-  ++session.leaderless.open_reads;
-  session.leaderless.open_remote += requests.request(read_id_).remote ? 1 : 0;
 }
 
 void Listing::find_quorum(Session& session) {

@@ -78,21 +78,19 @@ struct DistantFollower : testing::Test {
   void publish(const std::string& message) {
     TestClient(cluster, 1, "main").packet({"MULTI", "DEL r", "PUBLISH " + message, "EXEC"});
   }
-  // Subscribes to many other channels first, reads on another connection, and then publishes.
+  // Blocks and subscribes to another channel first, reads on another connection, and then
+  // publishes.
   std::vector<std::string> messages_after_read(const std::vector<std::string>& commands,
                                                const std::string& message) {
-    std::vector<std::string> lines;
-    for (char name = 'a'; name < 'i'; ++name) {
-      lines.push_back(std::string("SUBSCRIBE ") + name);
-    }
+    std::vector<std::string> lines{"BLPOP none 3", "SUBSCRIBE a"};
     lines.insert(lines.end(), commands.begin(), commands.end());
     const auto conn = send(lines);
     cluster.ask(2, "GET r");
     publish(message);
-    EXPECT_LT(cluster.replies(2, conn).size(), 8U);
+    EXPECT_THAT(cluster.replies(2, conn), ElementsAre());
     cluster.run_for(8s);
     const auto& replies = cluster.replies(2, conn);
-    return {replies.begin() + 8, replies.end()};
+    return {replies.begin() + 2, replies.end()};
   }
 
   TestCluster cluster{3};

@@ -112,6 +112,8 @@ void PubSubLoad::publish(Client& client) {
     send(client, {{"MULTI"}, {"DEL", key}, {"PUBLISH", "news", text}, {"EXEC"}});
   } else if (form == 2) {
     send(client, {{"EVAL", "return redis.call('PUBLISH', 'news', ARGV[1])", "1", key, text}});
+  } else if (form == 3) {  // the message may join the write in the log
+    send(client, {{"DEL", key}, {"PING"}, {"PUBLISH", "news", text}});
   } else {
     send(client, {{"PUBLISH", "news", text}});
   }
