@@ -308,7 +308,14 @@ class Verdicts {
   void ask(const Model& model, const Budget& budget) {
     const auto begin = std::chrono::steady_clock::now();
     auto verdict = from_others(model);
-    if (!verdict) {
+    if (const char* reason = verdict ? nullptr : budget.spent(0)) {
+      // Each model makes a pass over the history before it looks at its budget.
+      verdict.emplace();
+      verdict->model = model;
+      verdict->answer = Answer::kUnknown;
+      verdict->reason = reason;
+      verdict->detail = "the budget was spent on other models";
+    } else if (!verdict) {
       verdict = judge(history_, model, budget);
     }
     auto& place = found_[place_of(model)];
@@ -442,8 +449,8 @@ Verdict settle(const History& history, const Model& model, const Budget& budget)
   auto verdict = judge(history, model, budget.part(2));
   for (const auto& other : kRanking) {
     const bool stronger = follows(itself, other, orderly);
-    if (verdict.answer != Answer::kUnknown || other == itself || !worthwhile(history, other) ||
-        (!stronger && !follows(other, itself, orderly))) {
+    if (verdict.answer != Answer::kUnknown || budget.spent(0) != nullptr || other == itself ||
+        !worthwhile(history, other) || (!stronger && !follows(other, itself, orderly))) {
       continue;
     }
     auto found = judge(history, other, budget.part(4));

@@ -37,10 +37,12 @@ class Shrinker {
   std::pair<Chosen, Verdict> shrink(Chosen first) {
     std::sort(first.begin(), first.end());
     first.erase(std::unique(first.begin(), first.end()), first.end());
-    first = with_sources(std::move(first));
+    // This first step runs even if the budget is spent, because it usually removes nearly all.
+    const Budget first_step(kTimeForOne, budget_.bytes());
+    const bool has_sources = add_sources(first, first_step);
     Chosen core(history_.operations.size());
     std::iota(core.begin(), core.end(), 0u);
-    if (first.size() < core.size() && refuted(first)) {
+    if (has_sources && first.size() < core.size() && refuted(first)) {
       core = std::move(first);
     }
     for (auto size = std::max<std::size_t>(core.size() / 2, 1);;) {
@@ -92,10 +94,10 @@ class Shrinker {
     }
     if (op.op != HistoryOp::kAppend) {
       const auto value = op.op == HistoryOp::kDelete ? kAbsent : op.value;
-      return std::any_of(key.values.begin(), key.values.end(), [&](Text read) {
-        return read == value || (appended_.contains(op.key) &&
-                                 history_.texts[read].starts_with(history_.texts[value]));
-      });
+      return key.values.contains(value) ||
+             (appended_.contains(op.key) && std::ranges::any_of(key.values, [&](Text read) {
+                return history_.texts[read].starts_with(history_.texts[value]);
+              }));
     }
     return std::any_of(key.values.begin(), key.values.end(), [&](Text value) {
       return value != kAbsent &&
@@ -103,14 +105,17 @@ class Shrinker {
     });
   }
 
-  // With every write that one of the chosen can have seen, and so on.
-  Chosen with_sources(Chosen chosen) {
+  // Adds every write that one of the chosen can have seen, and so on. False if time ran out.
+  bool add_sources(Chosen& chosen, const Budget& at_least) {
     for (const auto& op : history_.operations) {
       if (op.op == HistoryOp::kAppend) {
         appended_.insert(op.key);
       }
     }
     for (std::size_t before = 0; before != chosen.size();) {
+      if (late() && at_least.spent(0) != nullptr) {
+        return false;
+      }
       before = chosen.size();
       const auto keys = seen(chosen);
       std::set<std::uint32_t> all(chosen.begin(), chosen.end());
@@ -121,7 +126,7 @@ class Shrinker {
       }
       chosen.assign(all.begin(), all.end());
     }
-    return chosen;
+    return true;
   }
 
   bool refuted(const Chosen& chosen) {

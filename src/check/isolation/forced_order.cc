@@ -15,13 +15,12 @@ class ForcedOrders {
       : graph_(graph), clocks_(graph, chains) {}
 
   bool run(const std::vector<std::vector<Segment>>& keys, const Budget& budget) {
-    while (true) {
+    while (clocks_.update(budget) == nullptr) {
       added_ = false;
       for (const auto& segments : keys) {
-        if (budget.spent(graph_.bytes()) != nullptr) {
+        if (!order_key(segments, budget)) {
           return false;
         }
-        order_key(segments);
       }
       if (!added_) {
         return true;
@@ -29,19 +28,23 @@ class ForcedOrders {
       if (!graph_.sort().empty()) {
         return false;
       }
-      clocks_.update();
     }
+    return false;
   }
 
  private:
   // In each chain, the segments that must precede another one are a prefix. An edge from the last
   // of them is enough, because the same rule orders the chain's segments among themselves.
-  void order_key(const std::vector<Segment>& segments) {
+  // False if the budget is spent.
+  bool order_key(const std::vector<Segment>& segments, const Budget& budget) {
     std::map<std::uint32_t, std::vector<const Segment*>> chains;
     for (const auto& segment : segments) {
       chains[clocks_.chain_of(segment.first_commit.node)].push_back(&segment);
     }
     for (auto& [number, chain] : chains) {
+      if (budget.spent(graph_.bytes()) != nullptr) {
+        return false;
+      }
       std::ranges::sort(chain, {},
                         [this](auto* one) { return graph_.position(one->first_commit.node); });
       for (const auto& later : segments) {
@@ -55,6 +58,7 @@ class ForcedOrders {
         }
       }
     }
+    return true;
   }
 
   bool cannot_follow(const Segment& one, const Segment& other) const {

@@ -42,19 +42,25 @@ VectorClocks::VectorClocks(const Graph& graph, const std::vector<std::vector<Nod
       time_[chains[chain][i]] = i + 1;
     }
   }
-  update();
 }
 
-void VectorClocks::update() {
+const char* VectorClocks::update(const Budget& budget) {
   std::vector<NodeId> order(graph_.size());
   for (NodeId node = 0; node < order.size(); ++node) {
     order[graph_.position(node)] = node;
   }
-  clocks_.assign(order.size() * chains_, 0);
+  start_.resize(order.size());
+  clocks_.clear();
   for (const auto node : order) {
-    auto* clock = clocks_.data() + node * chains_;
+    if (const char* reason = budget.spent(bytes(graph_, chains_))) {
+      return reason;
+    }
+    start_[node] = clocks_.size();
+    clocks_.reserve(order.size() * chains_);
+    clocks_.resize(clocks_.size() + chains_);
+    auto* clock = clocks_.data() + start_[node];
     for (const auto id : graph_.edges_to(node)) {
-      const auto* earlier = clocks_.data() + graph_.edge(id).from * chains_;
+      const auto* earlier = clocks_.data() + start_[graph_.edge(id).from];
       for (std::size_t chain = 0; chain < chains_; ++chain) {
         clock[chain] = std::max(clock[chain], earlier[chain]);
       }
@@ -63,6 +69,7 @@ void VectorClocks::update() {
       clock[chain_[node]] = time_[node];
     }
   }
+  return nullptr;
 }
 
 }  // namespace kvorum::check::isolation

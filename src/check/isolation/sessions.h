@@ -7,6 +7,7 @@
 
 #include "check/isolation/graph.h"
 #include "check/isolation/transaction.h"
+#include "check/verdict.h"
 
 namespace kvorum::check::isolation {
 
@@ -28,11 +29,11 @@ class VectorClocks {
     return graph.size() * chains * sizeof(std::uint32_t);
   }
 
-  // Recomputes the clocks. The graph must be sorted.
-  void update();
+  // Computes the clocks. The graph must be sorted. Returns the reason if the budget is spent first.
+  const char* update(const Budget& budget);
   // A node reaches itself. `from` must be in a chain.
   bool reaches(NodeId from, NodeId to) const {
-    return clocks_[to * chains_ + chain_[from]] >= time_[from];
+    return clocks_[start_[to] + chain_[from]] >= time_[from];
   }
   std::uint32_t chain_of(NodeId node) const { return chain_[node]; }
 
@@ -41,6 +42,7 @@ class VectorClocks {
   std::size_t chains_;
   std::vector<std::uint32_t> chain_;  // by node; kNone if it is in no chain
   std::vector<std::uint32_t> time_;   // by node: its position in the chain, from 1
+  std::vector<std::size_t> start_;    // by node: where its clock begins
   std::vector<std::uint32_t> clocks_;
 };
 

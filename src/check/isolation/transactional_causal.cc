@@ -38,17 +38,20 @@ class CausalTransactions {
     if (auto cycle = graph_.sort(); !cycle.empty()) {
       return cycle_violation(history_, links_of(std::move(cycle)));
     }
-    const auto bytes = VectorClocks::bytes(graph_, sessions_.chains.size());
-    if (const char* reason = budget.spent(bytes)) {
+    clocks_.emplace(graph_, sessions_.chains);
+    if (const char* reason = clocks_->update(budget)) {
       return exhausted(reason);
     }
-    clocks_.emplace(graph_, sessions_.chains);
+    const auto bytes = VectorClocks::bytes(graph_, sessions_.chains.size());
     for (const auto& key : versions_.keys) {
-      if (const char* reason = budget.spent(bytes + arbitration_.size() * sizeof(GraphEdge))) {
-        return exhausted(reason);
-      }
-      if (const auto missed = check_key(key)) {
-        return cycle_violation(history_, links_of(graph_.cycle_with(*missed)));
+      const auto positions = positions_in(key);
+      for (const auto& [session, writers] : writers_by_session(key, positions)) {
+        if (const char* reason = budget.spent(bytes + arbitration_.size() * sizeof(GraphEdge))) {
+          return exhausted(reason);
+        }
+        if (const auto missed = check_writers(key, positions, writers)) {
+          return cycle_violation(history_, links_of(graph_.cycle_with(*missed)));
+        }
       }
     }
     for (const auto& one : arbitration_) {
@@ -143,24 +146,23 @@ class CausalTransactions {
   }
 
   // Returns an anti-dependency from a read to a write in its causal past, if there is one.
-  std::optional<GraphEdge> check_key(const KeyVersions& key) {
-    const auto positions = positions_in(key);
-    for (const auto& [session, writers] : writers_by_session(key, positions)) {
-      for (std::uint32_t seen = 0; seen < key.size(); ++seen) {
-        for (const auto& reader : key[seen].readers) {
-          const auto end = std::ranges::partition_point(writers, [&](const Writer& writer) {
-            const auto transaction = key[writer.version].writer.transaction;
-            return transaction != reader.transaction &&
-                   clocks_->reaches(transaction, reader.transaction);
-          });
-          if (end == writers.begin()) {
-            continue;
-          }
-          const auto past = is_list(key) ? (end - 1)->latest : (end - 1)->version;
-          if (is_list(key) ? positions[past] > positions[seen]
-                           : past != seen && !arbitrate(key[past], key[seen], reader)) {
-            return edge(DependencyKind::kReadWrite, reader, key[past].writer);
-          }
+  std::optional<GraphEdge> check_writers(const KeyVersions& key,
+                                         const std::vector<std::uint32_t>& positions,
+                                         const std::vector<Writer>& writers) {
+    for (std::uint32_t seen = 0; seen < key.size(); ++seen) {
+      for (const auto& reader : key[seen].readers) {
+        const auto end = std::ranges::partition_point(writers, [&](const Writer& writer) {
+          const auto transaction = key[writer.version].writer.transaction;
+          return transaction != reader.transaction &&
+                 clocks_->reaches(transaction, reader.transaction);
+        });
+        if (end == writers.begin()) {
+          continue;
+        }
+        const auto past = is_list(key) ? (end - 1)->latest : (end - 1)->version;
+        if (is_list(key) ? positions[past] > positions[seen]
+                         : past != seen && !arbitrate(key[past], key[seen], reader)) {
+          return edge(DependencyKind::kReadWrite, reader, key[past].writer);
         }
       }
     }

@@ -36,7 +36,11 @@ class Explainer {
       add_longest();
     }
     add_sentence();
-    add_edges();
+    // Only a core whose shrinking ran out of time is larger, and its edges take quadratic time.
+    constexpr std::size_t kMaxCoreWithEdges = 1000;
+    if (verdict_.core.size() <= kMaxCoreWithEdges) {
+      add_edges();
+    }
   }
 
  private:

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <unordered_set>
 
 #include "base/prng.h"
 #include "check/weak_consistency/certain.h"
@@ -29,10 +30,6 @@ class Attribution {
     if (const auto bad = certain_.settle(budget_)) {
       return *bad;
     }
-    // Causal memory keeps a second set of clocks.
-    if (const auto* reason = budget_.spent(2 * certain_.clock_bytes())) {
-      return unknown(reason, "before any comparison");
-    }
     if (refuted()) {
       return stopped_ != nullptr ? unknown(stopped_, "while comparing") : violation();
     }
@@ -45,7 +42,7 @@ class Attribution {
  private:
   bool refuted() {
     ++tries_;
-    auto found = refute_(frame_, given_);
+    auto found = refute_(frame_, given_, budget_);
     if (found && found->stopped != nullptr) {
       stopped_ = found->stopped;
     } else if (found) {
@@ -112,9 +109,9 @@ class Attribution {
     Prng chance(1);
     for (auto left = kMostChanges * open_.size(); left > 0 && stopped_ == nullptr; --left) {
       std::vector<Node> suspects;
+      const std::unordered_set<std::uint32_t> core(last_.core.begin(), last_.core.end());
       for (const auto node : open_) {
-        if (std::find(last_.core.begin(), last_.core.end(), frame_.nodes[node].op) !=
-            last_.core.end()) {
+        if (core.contains(frame_.nodes[node].op)) {
           suspects.push_back(node);
         }
       }

@@ -11,7 +11,7 @@ namespace kvorum::check {
 
 // Why what was seen contradicts the model; empty if it does not. Observations that are left open
 // ask nothing: giving them a source can only turn "no contradiction" into one.
-using Refute = std::function<std::optional<Reasons>(const Frame&, const Given&)>;
+using Refute = std::function<std::optional<Reasons>(const Frame&, const Given&, const Budget&)>;
 
 // Exact where every observation has one possible source (values written once), and in small cases
 // by trying all sources. Otherwise ok only if a plausible choice of sources fits, a violation only

@@ -11,15 +11,14 @@
 #include <algorithm>
 
 #include "check/judge.h"
+#include "check/weak_consistency/witness.h"
 
 namespace kvorum::check {
 namespace {
 
-Reasons cycle_reasons(const Frame& frame, const Links& links) {
-  auto out = reasons(frame, links, links.cycle());
-  out.sentence = "these operations form a cycle: " + out.sentence;
-  return out;
-}
+constexpr std::string_view kCausalCycle = "these operations form a cycle: ";
+// With more clients, the clocks take longer than the search for a sequential order.
+constexpr std::size_t kFewClients = 256;
 
 // The reader missed `write`, which it knew: the way from one to the other.
 Reasons missed(const Frame& frame, const CausalOrder& order, Node write, Node reader) {
@@ -75,15 +74,15 @@ std::optional<Reasons> refute_chain(const Frame& frame, const CausalOrder& order
 }  // namespace
 
 std::optional<Reasons> refute_cc(const Frame& frame, const Given& given, CausalOrder& order) {
-  if (!order.settle()) {
-    return cycle_reasons(frame, order.links);
+  if (auto found = order.settle(kCausalCycle)) {
+    return found;
   }
   for (Node reader = 0; reader < frame.nodes.size(); ++reader) {
     const auto* chain = given.saw[reader];
     if (chain == nullptr || !order.in_use(reader)) {
       continue;
     }
-    std::optional<Reasons> found;
+    auto found = order.stopped();
     order.each_unseen(reader, [&](Node unseen) {
       if (found) {
         return;
@@ -110,8 +109,8 @@ std::optional<Reasons> refute_cc(const Frame& frame, const Given& given, CausalO
 }
 
 // ccv adds one order of all writes: what a reader knew but did not see is older than what it saw.
-std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given) {
-  CausalOrder order(frame, given);
+std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given, const Budget& budget) {
+  CausalOrder order(frame, given, budget);
   if (auto found = refute_cc(frame, given, order)) {
     return found;
   }
@@ -120,6 +119,9 @@ std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given) {
     if (chain == nullptr || !order.in_use(reader)) {
       continue;
     }
+    if (auto stop = order.stopped()) {
+      return stop;
+    }
     each_appended(*chain, [&](const Link& link) { order.links.add(link); });
     order.each_unseen(reader, [&](Node unseen) {
       if (!order.before(unseen, chain->base())) {
@@ -127,24 +129,24 @@ std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given) {
       }
     });
   }
-  if (order.links.sorted().size() < frame.nodes.size()) {
-    return cycle_reasons(frame, order.links);
-  }
-  return std::nullopt;
+  return order.find_cycle(kCausalCycle);
 }
 
 Verdict judge_causal(const History& history, ModelKind kind, const Budget& budget) {
-  const auto refute = [&](const Frame& frame, const Given& given) -> std::optional<Reasons> {
+  const auto refute = [kind](const Frame& frame, const Given& given, const Budget& rest) {
     if (kind == ModelKind::kCcv) {
-      return refute_ccv(frame, given);
+      return refute_ccv(frame, given, rest);
     }
     if (kind == ModelKind::kCm) {
-      return refute_cm(frame, given, budget);
+      return refute_cm(frame, given, rest);
     }
-    CausalOrder order(frame, given);
+    CausalOrder order(frame, given, rest);
     return refute_cc(frame, given, order);
   };
-  auto verdict = judge_by_sources(history, budget, Binds::kPast, refute);
+  Verdict verdict;
+  if (history.clients.size() <= kFewClients || !has_sequential_witness(history, budget.part(2))) {
+    verdict = judge_by_sources(history, budget, Binds::kPast, refute);
+  }
   verdict.model = {kind, 0};
   return verdict;
 }

@@ -10,7 +10,7 @@ namespace kvorum::check {
 // What every causal model forbids: a cycle of sessions and reads, a read that misses or sees again
 // what the causal order has overwritten. On success `order` is settled.
 std::optional<Reasons> refute_cc(const Frame& frame, const Given& given, CausalOrder& order);
-std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given);
+std::optional<Reasons> refute_ccv(const Frame& frame, const Given& given, const Budget& budget);
 std::optional<Reasons> refute_cm(const Frame& frame, const Given& given, const Budget& budget);
 
 // The links that put a chain's writes in their order.

@@ -29,20 +29,30 @@ std::vector<Node> readers_until(const Frame& frame, const Given& given, Node las
 
 class SessionOrder {
  public:
-  SessionOrder(const Frame& frame, const Given& given, CausalOrder order, std::vector<Node> readers)
+  SessionOrder(const Frame& frame, const Given& given, CausalOrder& order,
+               std::vector<Node> readers)
       : frame_(frame),
         given_(given),
-        order_(std::move(order)),
+        order_(order),
         session_(frame.nodes[readers.front()].session),
         readers_(std::move(readers)) {}
 
+  // Takes back the links that it adds, but leaves the order unsettled.
   std::optional<Reasons> refute() {
+    const auto causal_links = order_.links.size();
+    auto found = saturate();
+    order_.links.keep_first(causal_links);
+    return found;
+  }
+
+ private:
+  std::optional<Reasons> saturate() {
     for (const auto reader : readers_) {
       each_appended(*given_.saw[reader], [&](const Link& link) { order_.links.add(link); });
     }
     for (bool grown = true; grown;) {
-      if (!order_.settle()) {
-        return told(reasons(frame_, order_.links, order_.links.cycle()));
+      if (auto found = order_.settle()) {
+        return told(std::move(*found));
       }
       grown = false;
       for (const auto reader : readers_) {
@@ -56,8 +66,10 @@ class SessionOrder {
     return std::nullopt;
   }
 
- private:
   std::optional<Reasons> grow(Node reader) {
+    if (auto stop = order_.stopped()) {
+      return stop;
+    }
     const auto base = given_.saw[reader]->base();
     Node missed = kNoNode;
     order_.each_unseen(reader, [&](Node unseen) {
@@ -90,7 +102,7 @@ class SessionOrder {
 
   const Frame& frame_;
   const Given& given_;
-  CausalOrder order_;
+  CausalOrder& order_;
   const std::uint32_t session_;
   const std::vector<Node> readers_;
 };
@@ -98,7 +110,7 @@ class SessionOrder {
 }  // namespace
 
 std::optional<Reasons> refute_cm(const Frame& frame, const Given& given, const Budget& budget) {
-  CausalOrder order(frame, given);
+  CausalOrder order(frame, given, budget);
   if (auto found = refute_cc(frame, given, order)) {
     return found;
   }
@@ -128,11 +140,6 @@ std::optional<Reasons> refute_cm(const Frame& frame, const Given& given, const B
     auto readers = readers_until(frame, given, last);
     if (readers.size() < 2) {
       continue;  // a single observation asks for no more than cc does
-    }
-    if (const auto* reason = budget.spent(0)) {
-      Reasons none;
-      none.stopped = reason;
-      return none;
     }
     if (auto found = SessionOrder(frame, given, order, std::move(readers)).refute()) {
       return found;

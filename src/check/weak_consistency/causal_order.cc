@@ -1,17 +1,19 @@
 #include "check/weak_consistency/causal_order.h"
 
 #include <algorithm>
+#include <unordered_map>
 
 namespace kvorum::check {
 
-CausalOrder::CausalOrder(const Frame& frame, const Given& given)
-    : links(frame.nodes.size()), frame_(&frame), given_(&given) {
+CausalOrder::CausalOrder(const Frame& frame, const Given& given, const Budget& budget)
+    : links(frame.nodes.size(), budget), frame_(&frame), given_(&given) {
   const auto count = frame.nodes.size();
   slot_.assign(count, kNoNode);
   place_.assign(count, 0);
   marked_.assign(count, 0);
   writes_.resize(frame.keys.size());
   slots_ = frame.sessions.size();
+  std::unordered_map<std::uint64_t, std::size_t> index;  // into writes_[key], by key and slot
   for (Node node = 0; node < count; ++node) {
     const auto& at = frame.nodes[node];
     if (at.loose && !given.used[node]) {
@@ -25,14 +27,12 @@ CausalOrder::CausalOrder(const Frame& frame, const Given& given)
     }
     if (at.writes) {
       auto& of_key = writes_[at.key];
-      const auto mine = std::find_if(of_key.begin(), of_key.end(), [&](const SlotWrites& writes) {
-        return writes.slot == slot_[node];
-      });
-      if (mine == of_key.end()) {
-        of_key.push_back({slot_[node], {node}});
-      } else {
-        mine->writes.push_back(node);
+      const auto [mine, is_new] =
+          index.try_emplace(std::uint64_t{at.key} << 32 | slot_[node], of_key.size());
+      if (is_new) {
+        of_key.push_back({slot_[node], {}});
       }
+      of_key[mine->second].writes.push_back(node);
     }
     if (given.saw[node] != nullptr) {
       for (const auto write : given.saw[node]->writes) {
@@ -44,26 +44,57 @@ CausalOrder::CausalOrder(const Frame& frame, const Given& given)
   }
 }
 
-bool CausalOrder::settle() {
+std::optional<Reasons> CausalOrder::stopped() const {
+  const char* reason = links.spent(frame_->nodes.size() * slots_ * sizeof(std::uint32_t));
+  if (reason == nullptr) {
+    return std::nullopt;
+  }
+  Reasons none;
+  none.stopped = reason;
+  return none;
+}
+
+Reasons CausalOrder::cycle(std::string_view heading) const {
+  auto out = reasons(*frame_, links, links.cycle());
+  out.sentence.insert(0, heading);
+  return out;
+}
+
+std::optional<Reasons> CausalOrder::find_cycle(std::string_view heading) {
+  return links.sorted().size() < frame_->nodes.size() ? std::optional(cycle(heading))
+                                                      : std::nullopt;
+}
+
+std::optional<Reasons> CausalOrder::settle(std::string_view heading) {
   const auto order = links.sorted();
   if (order.size() < frame_->nodes.size()) {
-    return false;
+    return cycle(heading);
   }
-  clocks_.assign(frame_->nodes.size() * slots_, 0);
+  // Even clearing the clocks can take seconds.
+  clocks_.clear();
+  for (std::size_t cleared = 0; cleared < order.size(); ++cleared) {
+    if (auto stop = stopped()) {
+      return stop;
+    }
+    clocks_.reserve(order.size() * slots_);
+    clocks_.resize(clocks_.size() + slots_);
+  }
   for (const auto node : order) {
     if (!in_use(node)) {
       continue;
+    }
+    if (auto stop = stopped()) {
+      return stop;
     }
     auto* mine = &clocks_[std::size_t{node} * slots_];
     mine[slot_[node]] = std::max(mine[slot_[node]], place_[node] + 1);
     links.each_out(node, [&](const Link& link, std::uint32_t) {
       auto* next = &clocks_[std::size_t{link.to} * slots_];
-      for (std::size_t slot = 0; slot < slots_; ++slot) {
-        next[slot] = std::max(next[slot], mine[slot]);
-      }
+      std::transform(mine, mine + slots_, next, next,
+                     [](std::uint32_t a, std::uint32_t b) { return std::max(a, b); });
     });
   }
-  return true;
+  return std::nullopt;
 }
 
 std::size_t CausalOrder::known(const std::vector<Node>& writes, std::uint32_t limit) const {

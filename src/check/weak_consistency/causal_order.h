@@ -2,6 +2,8 @@
 // clock per operation answers "is a before b" at once (as in AWDIT, 2025).
 #pragma once
 
+#include <optional>
+#include <string_view>
 #include <vector>
 
 #include "check/weak_consistency/links.h"
@@ -17,10 +19,15 @@ struct Given {
 
 class CausalOrder {
  public:
-  CausalOrder(const Frame& frame, const Given& given);
+  CausalOrder(const Frame& frame, const Given& given, const Budget& budget);
 
-  // Sorts and counts anew, after links were added. False if there is a cycle.
-  bool settle();
+  // Sorts and counts anew, after links were added. Returns a cycle, whose sentence begins with
+  // `heading`, or what stopped() returns.
+  std::optional<Reasons> settle(std::string_view heading = {});
+  // Only looks for a cycle, which needs no clocks.
+  std::optional<Reasons> find_cycle(std::string_view heading);
+  // Set if the budget is spent. A reader costs a step for each session, so ask before each one.
+  std::optional<Reasons> stopped() const;
   bool in_use(Node node) const { return slot_[node] != kNoNode; }
   // Whether a must come before b. Needs a settled order.
   bool before(Node a, Node b) const { return a != b && clock(b)[slot_[a]] > place_[a]; }
@@ -91,6 +98,7 @@ class CausalOrder {
     std::vector<Node> writes;  // in the session's order
   };
 
+  Reasons cycle(std::string_view heading) const;
   const std::uint32_t* clock(Node node) const { return &clocks_[std::size_t{node} * slots_]; }
   // How many of the writes are among the first `limit` of their session.
   std::size_t known(const std::vector<Node>& writes, std::uint32_t limit) const;

@@ -39,11 +39,12 @@ std::optional<Verdict> Certain::settle(const Budget& budget) {
       waiting.push_back(node);
     }
   }
+  std::size_t bytes = 0;  // of the chains
   while (!waiting.empty()) {
     const auto node = waiting.back();
     waiting.pop_back();
     // One observation alone can take thousands of steps.
-    if (const auto* reason = budget.spent(0)) {
+    if (const auto* reason = budget.spent(bytes)) {
       Verdict verdict;
       verdict.answer = Answer::kUnknown;
       verdict.reason = reason;
@@ -51,6 +52,9 @@ std::optional<Verdict> Certain::settle(const Budget& budget) {
       return verdict;
     }
     const auto& found = origins(node);
+    for (const auto& chain : found.chains) {
+      bytes += sizeof(Chain) + chain.writes.size() * sizeof(Node);
+    }
     if (found.whatever) {
       continue;
     }
@@ -64,12 +68,6 @@ std::optional<Verdict> Certain::settle(const Budget& budget) {
     }
   }
   return std::nullopt;
-}
-
-std::size_t Certain::clock_bytes() const {
-  const auto used = std::count(given.used.begin(), given.used.end(), true);
-  return frame.nodes.size() * (frame.sessions.size() + static_cast<std::size_t>(used)) *
-         sizeof(std::uint32_t);
 }
 
 std::vector<bool> Certain::unknown_that_matter() {

@@ -18,7 +18,8 @@ namespace {
 constexpr std::size_t kMostSums = 1 << 18;
 
 // Whether some of the numbers add up to `target`; empty if that is too much work to tell.
-std::optional<bool> some_add_up(const std::vector<std::int64_t>& numbers, std::int64_t target) {
+std::optional<bool> some_add_up(const std::vector<std::int64_t>& numbers, std::int64_t target,
+                                const Budget& budget) {
   std::unordered_set<std::int64_t> sums = {0};
   for (const auto number : numbers) {
     if (sums.contains(target)) {
@@ -31,7 +32,7 @@ std::optional<bool> some_add_up(const std::vector<std::int64_t>& numbers, std::i
         sums.insert(more);
       }
     }
-    if (sums.size() > kMostSums) {
+    if (sums.size() > kMostSums || budget.spent(0) != nullptr) {
       return std::nullopt;
     }
   }
@@ -40,8 +41,8 @@ std::optional<bool> some_add_up(const std::vector<std::int64_t>& numbers, std::i
 
 class Convergence {
  public:
-  explicit Convergence(const History& history)
-      : history_(history), frame_(history), finder_(frame_, Fold::kPrefixes) {}
+  Convergence(const History& history, const Budget& budget)
+      : history_(history), budget_(budget), frame_(history), finder_(frame_, Fold::kPrefixes) {}
 
   Verdict judge() {
     std::map<std::uint32_t, Node> finals;  // per key the first one
@@ -65,6 +66,12 @@ class Convergence {
         return found;
       }
       verdict = found.answer == Answer::kUnknown ? found : verdict;
+      const bool is_decided = verdict.answer == Answer::kOk && key == finals.rbegin()->first;
+      if (const char* reason = is_decided ? nullptr : budget_.spent(0)) {
+        verdict = unknown("some final gets were not checked");
+        verdict.reason = reason;
+        break;
+      }
     }
     return verdict;
   }
@@ -118,9 +125,9 @@ class Convergence {
     if (chain.base() != kInitial) {
       return std::nullopt;
     }
+    const std::unordered_set<Node> included(chain.writes.begin(), chain.writes.end());
     for (const auto write : frame_.writers[key]) {
-      if (!frame_.nodes[write].loose &&
-          std::find(chain.writes.begin(), chain.writes.end(), write) == chain.writes.end()) {
+      if (!frame_.nodes[write].loose && !included.contains(write)) {
         return write;
       }
     }
@@ -152,6 +159,9 @@ class Convergence {
       if (value == kAbsent || !from || !missing) {
         return false;
       }
+      if (too_much && budget_.spent(0) != nullptr) {
+        return false;
+      }
       auto numbers = unsure;
       bool overflow = __builtin_sub_overflow(*missing, *from, &*missing);
       for (const auto by : certain) {
@@ -161,7 +171,7 @@ class Convergence {
           numbers.push_back(by);
         }
       }
-      const auto sum = some_add_up(numbers, *missing);
+      const auto sum = some_add_up(numbers, *missing, budget_);
       too_much = too_much || !sum;
       return !overflow && sum.value_or(false);
     };
@@ -197,6 +207,7 @@ class Convergence {
   }
 
   const History& history_;
+  const Budget& budget_;
   Frame frame_;
   OriginFinder finder_;
 };
@@ -204,8 +215,8 @@ class Convergence {
 }  // namespace
 
 Verdict judge_convergence(const History& history, const Budget& budget) {
-  auto verdict = judge_with_core(history, budget, [](const History& part, const Budget&) {
-    return Convergence(part).judge();
+  auto verdict = judge_with_core(history, budget, [](const History& part, const Budget& rest) {
+    return Convergence(part, rest).judge();
   });
   verdict.model = {ModelKind::kConvergence, 0};
   return verdict;

@@ -34,13 +34,16 @@ void ForcedOrder::force(const Frame& frame, Node reader, const Chain& chain, boo
 std::optional<Reasons> ForcedOrder::saturate(const Certain& certain) {
   const auto& frame = certain.frame;
   for (bool first = true;; first = false) {
-    if (!order.settle()) {
-      return reasons(frame, order.links, order.links.cycle());
+    if (auto found = order.settle()) {
+      return found;
     }
     const auto before = order.links.size();
     for (Node reader = 0; reader < frame.nodes.size(); ++reader) {
       const auto* chain = certain.given.saw[reader];
       if (chain != nullptr && order.in_use(reader)) {
+        if (auto stop = order.stopped()) {
+          return stop;
+        }
         force(frame, reader, *chain, first);
       }
     }

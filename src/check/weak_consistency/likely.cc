@@ -61,7 +61,9 @@ LikelySources::LikelySources(const Frame& frame, const Given& certain,
            std::tuple(moments_[b], !frame_.nodes[b].writes, left_[b]);
   });
   sessions_.assign(frame.sessions.size(), Known(all_.size(), 0));
-  std::for_each(nodes.begin(), nodes.end(), [this](Node node) { look(node); });
+  for (auto node = nodes.begin(); node != nodes.end() && budget.spent(0) == nullptr; ++node) {
+    look(*node);
+  }
 }
 
 void LikelySources::order(Line& line) {

@@ -83,7 +83,7 @@ std::vector<std::uint32_t> Links::cycle() const {
       best = std::move(found);
     }
     node = back[node];
-  } while (node != last && ++tried < kMostStarts && best.size() > 2);
+  } while (node != last && ++tried < kMostStarts && best.size() > 2 && spent() == nullptr);
   return best;
 }
 
@@ -173,6 +173,9 @@ class Teller {
         continue;
       }
       core_.insert(frame_.nodes[link.cause].op);
+      if (links_.spent() != nullptr) {
+        continue;  // judge_with_core() does not rely on the core
+      }
       // kOverwritten: `cause` knew `from`. kReadBefore: what was read precedes `to`.
       const auto why = link.why == Why::kOverwritten ? links_.path(link.from, link.cause, i)
                                                      : links_.path(link.cause, link.to, i);

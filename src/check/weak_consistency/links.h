@@ -29,11 +29,17 @@ struct Link {
 
 class Links {
  public:
-  explicit Links(std::size_t nodes = 0) : nodes_(nodes) {}
+  // Once the budget is spent, cycles are longer and explanations shorter.
+  Links(std::size_t nodes, const Budget& budget) : nodes_(nodes), budget_(budget) {}
 
   void add(Link link) { links_.push_back(link); }
   const Link& operator[](std::size_t i) const { return links_[i]; }
   std::size_t size() const { return links_.size(); }
+  void keep_first(std::size_t count) { links_.resize(count); }
+  // Budget::spent() for the links, and for so many other bytes.
+  const char* spent(std::size_t bytes = 0) const {
+    return budget_.spent(bytes + links_.capacity() * (sizeof(Link) + sizeof(std::uint32_t)));
+  }
 
   // All nodes, each behind what must come before it; shorter than that if there is a cycle.
   std::vector<Node> sorted();
@@ -53,6 +59,7 @@ class Links {
   void index();
 
   std::size_t nodes_;
+  Budget budget_;
   std::vector<Link> links_;
   std::vector<std::uint32_t> first_;  // links out of node n: out_[first_[n]] to out_[first_[n + 1]]
   std::vector<std::uint32_t> out_;

@@ -107,6 +107,12 @@ bool OriginFinder::too_many_steps() {
   return ++steps_ > kMostSteps || ++all_steps_ > kMostStepsInAll;
 }
 
+// Whether further steps of strip() and sums() could change nothing.
+bool OriginFinder::has_given_up(const Origins& found) const {
+  return !found.complete &&
+         (steps_ > kMostSteps || all_steps_ > kMostStepsInAll || found.chains.size() > kMostChains);
+}
+
 struct OriginFinder::Stripping {
   Node node;
   std::string_view text;
@@ -155,6 +161,9 @@ void OriginFinder::strip(Stripping& at, std::size_t length) {
       continue;
     }
     for (const auto append : known->second) {
+      if (has_given_up(at.found)) {
+        return;
+      }
       if (append != at.node && std::find(at.tail.begin(), at.tail.end(), append) == at.tail.end()) {
         at.tail.push_back(append);
         strip(at, length - size);
@@ -184,7 +193,7 @@ void OriginFinder::sums(Chain& chain, std::size_t from, std::int64_t missing, No
     found.chains.push_back(chain);
   }
   const auto& added = keys_[frame_.nodes[node].key].added;
-  for (auto i = from; i < added.size(); ++i) {
+  for (auto i = from; i < added.size() && !has_given_up(found); ++i) {
     std::int64_t rest = 0;
     if (added[i] == node || __builtin_sub_overflow(missing, frame_.op(added[i]).by, &rest)) {
       continue;

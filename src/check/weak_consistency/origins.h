@@ -64,6 +64,7 @@ class OriginFinder {
   void add_sums(Node node, std::int64_t wanted, Origins& found);
   void sums(Chain& chain, std::size_t from, std::int64_t missing, Node node, Origins& found);
   bool too_many_steps();
+  bool has_given_up(const Origins& found) const;
   void drop_future(Node node, Origins& found) const;
 
   const Frame& frame_;

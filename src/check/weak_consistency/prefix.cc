@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 
 #include "check/judge.h"
 #include "check/shrink.h"
@@ -122,7 +123,12 @@ class Prefix {
       task.lanes.push_back({node});
     }
     add_unknown(key, task, writes);
-    add_future(task, writes);
+    if (const char* reason = add_future(task, writes, budget)) {
+      OrderResult stopped;
+      stopped.answer = Answer::kUnknown;
+      stopped.reason = reason;
+      return told(task, std::move(stopped));
+    }
     return told(task, OrderSearch(task, budget).run());
   }
 
@@ -145,10 +151,16 @@ class Prefix {
     }
   }
 
-  void add_future(OrderTask& task, const std::vector<Node>& writes) const {
+  // Returns the reason if the budget is spent first.
+  const char* add_future(OrderTask& task, const std::vector<Node>& writes,
+                         const Budget& budget) const {
     const auto& frame = certain_.frame;
     const auto lanes = task.lanes.size();
     for (std::size_t lane = 0; lane < lanes; ++lane) {
+      // The search keeps a second copy.
+      if (const char* reason = budget.spent(2 * std::span(task.precedence).size_bytes())) {
+        return reason;
+      }
       if (task.lanes[lane].size() != 1 || frame.nodes[task.lanes[lane].front()].writes) {
         continue;
       }
@@ -159,6 +171,7 @@ class Prefix {
         }
       }
     }
+    return nullptr;
   }
 
   Verdict told(const OrderTask& task, OrderResult&& found) const {

@@ -90,15 +90,16 @@ Verdict refute_or_search(const History& history, const Budget& budget) {
   if (auto bad = certain.settle(budget)) {
     return *bad;
   }
-  if (const auto* reason = budget.spent(certain.clock_bytes())) {
+  ForcedOrder forced(certain, budget);
+  auto found = forced.saturate(certain);
+  if (found && found->stopped != nullptr) {
     Verdict verdict;
     verdict.answer = Answer::kUnknown;
-    verdict.reason = reason;
+    verdict.reason = found->stopped;
     verdict.detail = "before the search began";
     return verdict;
   }
-  ForcedOrder forced(certain);
-  if (auto found = forced.saturate(certain)) {
+  if (found) {
     Verdict verdict;
     verdict.answer = Answer::kViolation;
     verdict.sentence = "no single order of all operations is valid: " + found->sentence;

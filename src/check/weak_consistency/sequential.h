@@ -9,9 +9,10 @@ namespace kvorum::check {
 // The order that every sequential explanation must respect, as far as it follows in polynomial time
 // (Zennou, Bouajjani, Enea, Erradi: Gradual consistency checking, CAV 2019).
 struct ForcedOrder {
-  explicit ForcedOrder(const Certain& certain) : order(certain.frame, certain.given) {}
+  ForcedOrder(const Certain& certain, const Budget& budget)
+      : order(certain.frame, certain.given, budget) {}
 
-  // Why there is none; empty if nothing speaks against it so far.
+  // Why there is none, or that the budget is spent; empty if nothing speaks against it so far.
   std::optional<Reasons> saturate(const Certain& certain);
 
   CausalOrder order;

@@ -22,32 +22,27 @@ class Guarantee {
       : frame_(frame),
         given_(given),
         kind_(kind),
-        budget_(budget),
-        causal_(frame, given),
-        arbitration_(frame.nodes.size()),
+        causal_(frame, given, budget),
+        arbitration_(frame.nodes.size(), budget),
+        earlier_(frame.nodes.size()),
         seen_by_(frame.nodes.size(), kNoNode),
         told_by_(frame.nodes.size(), kNoNode) {}
 
   std::optional<Reasons> refute() {
-    if (!causal_.settle()) {
-      auto out = reasons(frame_, causal_.links, causal_.links.cycle());
-      out.sentence = "the observed dependencies form a cycle: " + out.sentence;
-      return out;
+    constexpr std::string_view kCycle = "the observed dependencies form a cycle: ";
+    if (auto found = needs_clocks() ? causal_.settle(kCycle) : causal_.find_cycle(kCycle)) {
+      return found;
     }
+    find_earlier();
     add_session_order();
-    std::vector<Node> last_on_key(frame_.keys.size());
     for (const auto& session : frame_.sessions) {
-      std::fill(last_on_key.begin(), last_on_key.end(), kNoNode);
       for (const auto node : session) {
-        if (given_.saw[node] != nullptr) {
-          see(node, last_on_key[frame_.nodes[node].key]);
-          last_on_key[frame_.nodes[node].key] = node;
-        }
+        see(node);
       }
     }
     for (Node node = 0; node < frame_.nodes.size(); ++node) {
-      if (frame_.nodes[node].loose && given_.saw[node] != nullptr) {
-        see(node, earlier_reader(node));
+      if (frame_.nodes[node].loose) {
+        see(node);
       }
     }
     if (stopped_ != nullptr && !found_) {
@@ -75,21 +70,36 @@ class Guarantee {
   }
 
  private:
-  // The last write of a session at or before the node; only those of the key, if one is given.
-  Node last_write(Node node, std::uint32_t key = kNoNode) const {
-    while (node != kNoNode &&
-           !(frame_.nodes[node].writes && (key == kNoNode || frame_.nodes[node].key == key))) {
-      node = frame_.nodes[node].before;
-    }
-    return node;
+  // The last ones before a node in its session.
+  struct Earlier {
+    Node write = kNoNode;
+    Node write_of_key = kNoNode;
+    Node reader_of_key = kNoNode;
+  };
+
+  // Only see_what_writers_saw() compares operations of different sessions.
+  bool needs_clocks() const {
+    return kind_ == ModelKind::kWritesFollowReads &&
+           std::ranges::any_of(given_.saw, [](const Chain* chain) {
+             return chain != nullptr && chain->writes.size() > 1;
+           });
   }
 
-  Node earlier_reader(Node node) const {
-    const auto key = frame_.nodes[node].key;
-    do {
-      node = frame_.nodes[node].before;
-    } while (node != kNoNode && (given_.saw[node] == nullptr || frame_.nodes[node].key != key));
-    return node;
+  void find_earlier() {
+    std::vector<Node> last_write(frame_.sessions.size(), kNoNode);
+    std::unordered_map<std::uint64_t, Earlier> last_on_key;  // by session and key
+    for (Node node = 0; node < frame_.nodes.size(); ++node) {
+      const auto& at = frame_.nodes[node];
+      auto& last = last_on_key[std::uint64_t{at.session} << 32 | at.key];
+      last.write = last_write[at.session];
+      earlier_[node] = last;
+      if (!at.loose && at.writes) {
+        last.write_of_key = last_write[at.session] = node;
+      }
+      if (!at.loose && given_.saw[node] != nullptr) {
+        last.reader_of_key = node;
+      }
+    }
   }
 
   // Of the reader that see() is about.
@@ -102,7 +112,7 @@ class Guarantee {
       if (!frame_.nodes[node].writes || !causal_.in_use(node)) {
         continue;
       }
-      const auto earlier = last_write(frame_.nodes[node].before);
+      const auto earlier = earlier_[node].write;
       if (earlier != kNoNode) {
         arbitration_.add({earlier, node, Why::kSession});
       }
@@ -146,8 +156,11 @@ class Guarantee {
     }
   }
 
-  void see(Node reader, Node earlier) {
-    stopped_ = stopped_ != nullptr ? stopped_ : budget_.spent(arbitration_.size() * sizeof(Link));
+  void see(Node reader) {
+    if (given_.saw[reader] == nullptr) {
+      return;
+    }
+    stopped_ = stopped_ != nullptr ? stopped_ : arbitration_.spent();
     if (stopped_ != nullptr) {
       return;
     }
@@ -165,7 +178,7 @@ class Guarantee {
         break;
       case ModelKind::kMonotonicReads:
         // What was read before that one is older than, or part of, what that one saw.
-        if (earlier != kNoNode) {
+        if (const auto earlier = earlier_[reader].reader_of_key; earlier != kNoNode) {
           for (const auto write : given_.saw[earlier]->writes) {
             must_see(write, earlier, "which the same client had seen before");
           }
@@ -182,10 +195,9 @@ class Guarantee {
   // The last write of the key before the node, in its session, that the reader did not see: those
   // before it come before it in arbitration as well.
   Node last_unseen(Node node) const {
-    const auto key = frame_.nodes[node].key;
-    auto write = last_write(frame_.nodes[node].before, key);
+    auto write = earlier_[node].write_of_key;
     while (write != kNoNode && seen(write)) {
-      write = last_write(frame_.nodes[write].before, key);
+      write = earlier_[write].write_of_key;
     }
     return write;
   }
@@ -243,9 +255,9 @@ class Guarantee {
   const Frame& frame_;
   const Given& given_;
   const ModelKind kind_;
-  const Budget& budget_;
   CausalOrder causal_;
   Links arbitration_;
+  std::vector<Earlier> earlier_;            // per node
   std::vector<std::vector<Node>> readers_;  // per key
   Node reader_ = kNoNode;                   // whose outcome is looked at
   std::vector<Node> seen_by_;               // per write: the last reader that saw it
@@ -262,9 +274,9 @@ Verdict judge_session(const History& history, ModelKind kind, const Budget& budg
   const auto binds = kind == ModelKind::kReadYourWrites   ? Binds::kOwnWrites
                      : kind == ModelKind::kMonotonicReads ? Binds::kOwnReads
                                                           : Binds::kNothing;
-  auto verdict =
-      judge_by_sources(history, budget, binds, [&](const Frame& frame, const Given& given) {
-        return Guarantee(frame, given, kind, budget).refute();
+  auto verdict = judge_by_sources(
+      history, budget, binds, [kind](const Frame& frame, const Given& given, const Budget& rest) {
+        return Guarantee(frame, given, kind, rest).refute();
       });
   verdict.model = {kind, 0};
   return verdict;

@@ -311,7 +311,7 @@ class Sequential {
 
   // One order of all keys' operations; not all are in it if their orders go in a circle.
   std::vector<Node> merged() const {
-    Links links(frame_.nodes.size());
+    Links links(frame_.nodes.size(), budget_);
     for (Node node = 0; node < frame_.nodes.size(); ++node) {
       for (const auto earlier : before_[node]) {
         links.add({earlier, node});
