@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
+#include <iterator>
 #include <set>
 
 #include "base/units.h"
@@ -11,23 +12,29 @@ namespace kvorum::lab {
 namespace {
 
 constexpr std::size_t kMaxNesting = 64;
-constexpr std::size_t kMaxFields = 100'000;  // Json finds a field by linear search
 
-// Walks the text ahead of the parser, which would let the last of equal fields win and has no place
-// for a number that is too large.
+// Builds the document. The library's parser would let the last of equal fields win, has no place
+// for a number that is too large, and searches an object's fields for each new one.
 class Walk : public nlohmann::json_sax<Json> {
  public:
   explicit Walk(const std::string& text) : text_(text) {}
 
   const std::string& error() const { return error_; }
 
-  bool null() override { return value(); }
-  bool boolean(bool) override { return value(); }
-  bool number_integer(number_integer_t) override { return value(); }
-  bool number_unsigned(number_unsigned_t) override { return value(); }
-  bool number_float(number_float_t, const string_t&) override { return value(); }
-  bool string(string_t&) override { return value(); }
-  bool binary(binary_t&) override { return value(); }
+  Json take() { return std::move(document_); }
+
+  bool null() override { return value(nullptr); }
+  bool boolean(bool flag) override { return value(flag); }
+  bool number_integer(number_integer_t number) override { return value(number); }
+  bool number_unsigned(number_unsigned_t number) override { return value(number); }
+  // Some programs write the whole number 3 as 3.0.
+  bool number_float(number_float_t number, const string_t&) override {
+    constexpr double kExact = 1e15;
+    const bool is_whole = number == std::trunc(number) && std::abs(number) < kExact;
+    return is_whole ? value(static_cast<std::int64_t>(number)) : value(number);
+  }
+  bool string(string_t& text) override { return value(std::move(text)); }
+  bool binary(binary_t&) override { return value(nullptr); }
   bool start_object(std::size_t) override { return start(false); }
   bool end_object() override { return end(); }
   bool start_array(std::size_t) override { return start(true); }
@@ -40,8 +47,6 @@ class Walk : public nlohmann::json_sax<Json> {
       Problem problem;
       problem.add(path(), "is repeated");
       error_ = problem.error().value().detail;
-    } else if (nest.fields.size() > kMaxFields) {
-      error_ = fmt::format("an object has more than {} fields", kMaxFields);
     }
     return error_.empty();
   }
@@ -61,14 +66,19 @@ class Walk : public nlohmann::json_sax<Json> {
  private:
   struct Nest {
     bool list = false;
-    std::size_t index = 0;
     std::string field;
     std::set<std::string> fields;
+    Json::array_t items;
+    std::vector<std::pair<std::string, Json>> members;
   };
 
-  bool value() {
-    if (!nests_.empty()) {
-      ++nests_.back().index;
+  bool value(Json json) {
+    if (nests_.empty()) {
+      document_ = std::move(json);
+    } else if (auto& nest = nests_.back(); nest.list) {
+      nest.items.push_back(std::move(json));
+    } else {
+      nest.members.emplace_back(nest.field, std::move(json));
     }
     return true;
   }
@@ -76,18 +86,22 @@ class Walk : public nlohmann::json_sax<Json> {
     if (nests_.size() == kMaxNesting) {
       error_ = fmt::format("lists and objects are nested more than {} deep", kMaxNesting);
     }
-    nests_.push_back({list, 0, {}, {}});
+    nests_.emplace_back().list = list;
     return error_.empty();
   }
   bool end() {
+    auto nest = std::move(nests_.back());
     nests_.pop_back();
-    return value();
+    return nest.list ? value(std::move(nest.items))
+                     : value(Json::object_t(std::make_move_iterator(nest.members.begin()),
+                                            std::make_move_iterator(nest.members.end())));
   }
 
   std::string path() const {
     std::string out;
     for (const auto& nest : nests_) {
-      out += nest.list ? fmt::format("[{}]", nest.index) : (out.empty() ? "" : ".") + nest.field;
+      out += nest.list ? fmt::format("[{}]", nest.items.size())
+                       : (out.empty() ? "" : ".") + nest.field;
     }
     return out;
   }
@@ -108,6 +122,7 @@ class Walk : public nlohmann::json_sax<Json> {
 
   const std::string& text_;
   std::vector<Nest> nests_;
+  Json document_;
   std::string error_;
 };
 
@@ -137,19 +152,6 @@ std::optional<Duration> read_ms(const Json& json, const std::string& path, Probl
   return from_ms(ms);
 }
 
-// Some programs write the whole number 3 as 3.0.
-void make_whole_numbers(Json& json) {
-  constexpr double kExact = 1e15;
-  if (json.is_structured()) {
-    std::for_each(json.begin(), json.end(), make_whole_numbers);
-  } else if (json.is_number_float()) {
-    const auto number = json.get<double>();
-    if (number == std::trunc(number) && std::abs(number) < kExact) {
-      json = static_cast<std::int64_t>(number);
-    }
-  }
-}
-
 }  // namespace
 
 Result<Json> parse_json(const std::string& text) {
@@ -157,9 +159,7 @@ Result<Json> parse_json(const std::string& text) {
   if (!Json::sax_parse(text, &walk)) {
     return fail(ErrorCode::kConfig, "{}", walk.error());
   }
-  auto json = Json::parse(text, nullptr, false);
-  make_whole_numbers(json);
-  return json;
+  return walk.take();
 }
 
 std::string in_quotes(std::string_view word) {

@@ -304,6 +304,17 @@ TEST(ScenarioErrors, UnknownFields) {
             "clients[0].requests[0].value: a request 'get' has no such field");
 }
 
+TEST(Scenario, AnObjectMayHaveAnyNumberOfFields) {
+  std::string initial = R"("last": 3.0)";
+  for (int i = 0; i < 100'000; ++i) {
+    initial += fmt::format(R"(, "k{}": 1)", i);
+  }
+  const auto scenario = parsed(
+      R"({"workload": {"clients": 1, "operations": 1, "keys": 1}, "initial": {)" + initial + "}}");
+  EXPECT_EQ(scenario.initial.size(), 100'001u);
+  EXPECT_EQ(scenario.initial.at("last"), "3");
+}
+
 TEST(ScenarioErrors, UnknownWords) {
   EXPECT_EQ(request_error(R"({"type": "gett", "key": "a"})"),
             "clients[0].requests[0].type: 'gett' is not a valid request; did you mean 'get'?");

@@ -4,7 +4,9 @@
 
 #include <charconv>
 #include <cmath>
+#include <iterator>
 #include <nlohmann/json.hpp>
+#include <unordered_map>
 
 #include "base/shown_text.h"
 #include "base/utf8.h"
@@ -109,12 +111,20 @@ Json to_json(const wire::Reply& reply) {
     case Type::kDouble:
       return json_double(reply.text);
     case Type::kMap: {
-      auto map = Json::object();
+      // Json would search its members for each new one.
+      std::vector<std::pair<std::string, Json>> members;
+      std::unordered_map<std::string, std::size_t> index;
       for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
         const auto key = to_json(reply.elements[i]);
-        map[key.is_string() ? key.get<std::string>() : key.dump()] = to_json(reply.elements[i + 1]);
+        const auto [at, is_new] =
+            index.try_emplace(key.is_string() ? key.get<std::string>() : key.dump(), index.size());
+        if (is_new) {
+          members.emplace_back(at->first, nullptr);
+        }
+        members[at->second].second = to_json(reply.elements[i + 1]);
       }
-      return map;
+      return Json::object_t(std::make_move_iterator(members.begin()),
+                            std::make_move_iterator(members.end()));
     }
     case Type::kArray:
     case Type::kSet:

@@ -70,6 +70,8 @@ TEST(FormatJson, OneValuePerReply) {
             "[\"a\",null,[]]");
   EXPECT_EQ(format_json(many(Type::kMap, {bulk("z"), integer(1), bulk("a"), integer(2)})),
             "{\"z\":1,\"a\":2}");
+  EXPECT_EQ(format_json(many(Type::kMap, {bulk("1"), integer(1), integer(1), integer(2)})),
+            "{\"1\":2}");
   EXPECT_EQ(format_json(text(Type::kDouble, "1.5")), "1.5");
   EXPECT_EQ(format_json(text(Type::kDouble, "inf")), "\"inf\"");
   EXPECT_EQ(format_json(of(Type::kBool, 1, {})), "true");
