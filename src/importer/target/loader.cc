@@ -31,7 +31,13 @@ Result<void> Loader::load(const Dataset& dataset,
   Bytes next_tag;
   const auto on_key = [&](const rdb::Key& key) {
     const auto tag = std::exchange(next_tag, {});
-    return !is_wanted || is_wanted(key) ? load_key(key, tag) : Result<void>();
+    if (is_wanted && !is_wanted(key)) {
+      return Result<void>();
+    }
+    if (!sink_) {
+      target_.begin_key(key.name);
+    }
+    return load_key(key, tag);
   };
   options_ = dataset.read_options(console_, "Importing");
   const rdb::FileVisitor visitor{

@@ -5,8 +5,10 @@
 #include <chrono>
 #include <utility>
 
+#include "base/checksum.h"
 #include "base/parse.h"
 #include "client/error_reply.h"
+#include "model/keyspaces/keyspace.h"
 #include "wire/resp.h"
 
 namespace kvorum::app::importer {
@@ -17,6 +19,9 @@ constexpr Duration kTargetReplyTimeout = 60s;
 constexpr std::size_t kBatchRequests = 1024;
 constexpr std::size_t kBatchBytes = std::size_t{256} << 10;
 constexpr std::size_t kBatchesInFlight = 4;
+constexpr std::uint32_t kSlotRanges = 16;  // each has a connection, beside the first one
+// Larger replies fill a link from one connection, and would take the node's memory from many.
+constexpr std::uint64_t kMaxSpreadReplyBytes = 1024;
 
 bool concerns_only_its_command(ByteView error) {
   constexpr std::array<ByteView, 8> kCodes = {"ERR",     "WRONGTYPE", "CROSSSLOT", "BUSYKEY",
@@ -25,6 +30,14 @@ bool concerns_only_its_command(ByteView error) {
 }
 
 std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
+
+Result<wire::Reply> round_trip(client::Connection& connection, Arguments args) {
+  Bytes request;
+  wire::append_request(args, request);
+  return connection.send(request, kTargetReplyTimeout).and_then([&connection] {
+    return connection.receive(kTargetReplyTimeout);
+  });
+}
 
 // The target's policies may allow stale reads. Both types of keyspace accept `quorum`, and an
 // ordered one serves it as linearizable. With NO-TOUCH, the advisor does not take the import for
@@ -37,12 +50,7 @@ Result<client::Connection> connect_for_current_reads(const client::Endpoint& end
     return connection;
   }
   for (const auto& args : kRequests) {
-    Bytes request;
-    wire::append_request(args, request);
-    const auto reply = connection->send(request, kTargetReplyTimeout).and_then([&connection] {
-      return connection->receive(kTargetReplyTimeout);
-    });
-    if (!reply) {
+    if (const auto reply = round_trip(*connection, args); !reply) {
       return tl::unexpected(reply.error());
     }
   }
@@ -119,6 +127,36 @@ Result<std::uint64_t> Target::count_keys() {
   return keys;
 }
 
+// Each connection has a range of slots. With 2, 4, 8 or 16 partitions it therefore uses only one,
+// and its requests need not wait for each other.
+void Target::begin_key(ByteView key, std::uint64_t reply_bytes) {
+  current_ = 0;
+  if (++keys_ <= kBatchRequests || reply_bytes > kMaxSpreadReplyBytes) {
+    return;
+  }
+  while (may_spread_ && pipelines_.size() <= kSlotRanges) {
+    may_spread_ = status_ && add_pipeline();
+  }
+  if (may_spread_) {
+    current_ = 1 + partition_at(PartitionId(0), kSlotRanges, slot_of(key)).value();
+  }
+}
+
+// False if the node refuses, for example at its limit of clients.
+bool Target::add_pipeline() {
+  auto connection = connect_for_current_reads(endpoint());
+  const auto accepts = [&connection](std::initializer_list<ByteView> request) {
+    const auto reply = round_trip(*connection, request);
+    return reply && !reply->is_error();
+  };
+  if (!connection || (database_ != 0 && !accepts({"SELECT", std::to_string(database_)})) ||
+      (writes_at_quorum_ && !accepts({"KV.LEVEL", "write", "quorum"}))) {
+    return false;
+  }
+  pipelines_.push_back({std::move(*connection)});
+  return true;
+}
+
 void Target::send(Arguments request, OnReply on_reply) {
   enqueue(request, std::move(on_reply), false);
 }
@@ -131,28 +169,35 @@ void Target::enqueue(Arguments request, OnReply on_reply, bool repeatable) {
   if (!status_) {
     return;
   }
-  const auto before = unsent_.size();
-  wire::append_request(request, unsent_);
-  awaited_.push_back({std::move(on_reply), unsent_.size() - before,
-                      repeatable ? unsent_.substr(before) : Bytes()});
-  awaited_bytes_ += awaited_.back().bytes;
-  if (++unsent_requests_ < kBatchRequests && unsent_.size() < kBatchBytes) {
+  auto& unsent = pipelines_[current_].unsent;
+  const auto before = unsent.size();
+  wire::append_request(request, unsent);
+  const auto bytes = unsent.size() - before;
+  awaited_.push_back(
+      {std::move(on_reply), bytes, repeatable ? unsent.substr(before) : Bytes(), current_});
+  awaited_bytes_ += bytes;
+  unsent_bytes_ += bytes;
+  if (++unsent_requests_ < kBatchRequests && unsent_bytes_ < kBatchBytes) {
     return;
   }
   flush();
-  while (status_ && (awaited_.size() > (kBatchesInFlight - 1) * kBatchRequests ||
+  const auto batches = std::max(kBatchesInFlight, pipelines_.size());
+  while (status_ && (awaited_.size() > (batches - 1) * kBatchRequests ||
                      awaited_bytes_ > (kBatchesInFlight - 1) * kBatchBytes)) {
     receive_one();
   }
 }
 
 void Target::flush() {
-  if (status_ && !unsent_.empty()) {
-    if (const auto sent = connection_.send(unsent_, kTargetReplyTimeout); !sent) {
-      status_ = fail(ErrorCode::kIo, "the target disconnected: {}", sent.error().detail);
+  for (auto& [connection, unsent] : pipelines_) {
+    if (status_ && !unsent.empty()) {
+      if (const auto sent = connection.send(unsent, kTargetReplyTimeout); !sent) {
+        status_ = fail(ErrorCode::kIo, "the target disconnected: {}", sent.error().detail);
+      }
     }
+    unsent.clear();
   }
-  unsent_.clear();
+  unsent_bytes_ = 0;
   unsent_requests_ = 0;
 }
 
@@ -168,7 +213,9 @@ bool Target::repeat_first() {
   if (awaited_.front().repeatable.empty() || now - *timing_out_since_ > kTargetReplyTimeout) {
     return false;
   }
-  unsent_ += awaited_.front().repeatable;
+  may_spread_ = false;  // the node has too many requests already
+  awaited_.front().pipeline = 0;
+  pipelines_.front().unsent += awaited_.front().repeatable;
   awaited_.push_back(std::move(awaited_.front()));
   awaited_.pop_front();
   flush();
@@ -176,7 +223,7 @@ bool Target::repeat_first() {
 }
 
 void Target::receive_one() {
-  const auto reply = connection_.receive(kTargetReplyTimeout);
+  const auto reply = pipelines_[awaited_.front().pipeline].connection.receive(kTargetReplyTimeout);
   if (reply && client::has_error_code(*reply, ErrorCode::kTimeout) && repeat_first()) {
     return;
   }
@@ -187,7 +234,7 @@ void Target::receive_one() {
     status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
   } else if (reply->is_error() && !cannot_merge && !is_feed_refusal(*reply) &&
              !concerns_only_its_command(reply->text)) {
-    status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(connection_.endpoint()),
+    status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(endpoint()),
                    client::explain_error(*reply));
   } else {
     awaited_.front().on_reply(*reply);
@@ -201,15 +248,19 @@ Result<void> Target::drain() {
   while (status_ && !awaited_.empty()) {
     receive_one();
   }
+  pipelines_.erase(pipelines_.begin() + 1, pipelines_.end());
+  current_ = 0;
+  keys_ = 0;
   return status_;
 }
 
 Result<wire::Reply> Target::call(std::initializer_list<ByteView> request) {
   wire::Reply result;
+  current_ = 0;
   send(request, [&result](const wire::Reply& reply) { result = reply; });
   return drain().and_then([&]() -> Result<wire::Reply> {
     if (result.is_error()) {
-      return fail(ErrorCode::kIo, "the target {} refused {}: {}", to_string(connection_.endpoint()),
+      return fail(ErrorCode::kIo, "the target {} refused {}: {}", to_string(endpoint()),
                   *request.begin(), result.text);
     }
     return std::move(result);

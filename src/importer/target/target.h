@@ -1,4 +1,4 @@
-// A pipelined connection to the kvorum node that receives the import.
+// Pipelined connections to the kvorum node that receives the import.
 #pragma once
 
 #include <chrono>
@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <vector>
 
 #include "client/connection.h"
 
@@ -33,6 +34,10 @@ class Target {
   void select(std::uint64_t database);
   // Only ordered databases accept FUNCTION. False if there is none.
   bool select_for_functions();
+  // Declares that the following requests concern only this key, which no earlier request since the
+  // last drain() did. A node works on about 1,000 requests of a connection at a time, so many such
+  // keys are spread over several connections. Replies are still handled in the order of requests.
+  void begin_key(ByteView key, std::uint64_t reply_bytes = 0);
   void send(Arguments request, OnReply on_reply);
   void send(std::initializer_list<ByteView> request, OnReply on_reply) {
     send(Arguments(request), std::move(on_reply));
@@ -40,7 +45,7 @@ class Target {
   // A read that is repeated if it times out, as it can behind many others that wait for the disk.
   // Its reply then comes after later ones.
   void read(Arguments request, OnReply on_reply);
-  // Waits for all replies.
+  // Waits for all replies, and returns to a single connection.
   Result<void> drain();
   // Waits for the reply. Any error reply is a failure of this call.
   Result<wire::Reply> call(std::initializer_list<ByteView> request);
@@ -56,18 +61,28 @@ class Target {
     OnReply on_reply;
     std::size_t bytes = 0;
     Bytes repeatable;  // the request, if it is a read
+    std::size_t pipeline = 0;
+  };
+  struct Pipeline {
+    client::Connection connection;
+    Bytes unsent = {};
   };
 
-  explicit Target(client::Connection connection) : connection_(std::move(connection)) {}
+  explicit Target(client::Connection connection) { pipelines_.push_back({std::move(connection)}); }
+  const client::Endpoint& endpoint() const { return pipelines_.front().connection.endpoint(); }
+  bool add_pipeline();
   void enqueue(Arguments request, OnReply on_reply, bool repeatable);
   void choose_write_level();
   void flush();
   void receive_one();
   bool repeat_first();
 
-  client::Connection connection_;
+  std::vector<Pipeline> pipelines_;
+  std::size_t current_ = 0;  // into pipelines_
+  std::uint64_t keys_ = 0;   // begun since the last drain()
+  bool may_spread_ = true;
   Result<void> status_;
-  Bytes unsent_;
+  std::size_t unsent_bytes_ = 0;
   std::size_t unsent_requests_ = 0;
   std::deque<Awaited> awaited_;
   std::size_t awaited_bytes_ = 0;

@@ -195,6 +195,7 @@ Result<void> Verifier::check_key(const rdb::Key& key) {
   }
   --surplus_[key.database];
   target_.select(key.database);
+  target_.begin_key(key.name, key.info.bytes);
   if (key.info.has_field_ttls) {
     return check_hash_with_ttls(key).and_then([this] { return target_.status(); });
   }

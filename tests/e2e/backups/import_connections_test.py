@@ -1,0 +1,76 @@
+"""kvorum import spreads many keys over several connections."""
+# Test group: processes
+
+import re
+import resource
+import unittest
+
+from harness import Cluster, run
+from backups.import_complete_test import key, short
+from backups.import_test import ImportTest, rdb_file
+
+KEYS = 12_000
+
+
+def many_keys():
+    """Every tenth is a list with a TTL, whose two commands must keep their order."""
+    deadline = b"\xfc" + (1 << 42).to_bytes(8, "little")
+    return b"".join(key(f"k{i}", f"v{i}") if i % 10 else
+                    deadline + b"\1" + short(f"k{i}") + b"\1" + short(f"v{i}")
+                    for i in range(KEYS))
+
+
+class Connections(ImportTest):
+    def connections_during(self, code, text, *args):
+        def received():
+            info = self.cluster.ask(2, "INFO", "stats")
+            return int(re.search(r"total_connections_received:(\d+)", info)[1])
+        before = received()
+        self.expect(code, text, self.file, *args)
+        return received() - before - 1
+
+    def test_only_many_keys_get_more_connections(self):
+        self.file.write_bytes(rdb_file(key("k")))
+        few = self.connections_during(0, "no differences", "--verify")
+        self.assertLess(few, 4)
+        self.file.write_bytes(rdb_file(many_keys() + b"\xfe\1" + key("other")))
+        self.assertEqual(self.connections_during(0, "Imported 12,001 keys", "--replace"), few + 16)
+        self.assertEqual(self.connections_during(0, "no differences", "--verify-only"), few + 16)
+        self.kvorum.ask("SET", "k11999", "changed")
+        self.expect(1, "key k11999: the value differs", self.file, "--verify-only")
+
+    def test_partitions_do_not_wait_for_each_other(self):
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "wide", "ordered", "partitions=4")
+        self.addCleanup(self.cluster.ask, 1, "KV.KEYSPACE", "DROP", "wide")
+        self.file.write_bytes(rdb_file(many_keys()))
+        self.expect(0, "no differences", self.file, "--map-db", "0=wide", "--verify")
+        entries = sum(map(int, re.findall(r" applied:(\d+)", self.kvorum.ask("KV.STATUS"))))
+        self.assertTrue(0 < entries < KEYS / 4, entries)
+        self.assertEqual(self.kvorum.ask("DBSIZE"), 0)
+
+    def test_a_leaderless_destination(self):
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
+        self.addCleanup(self.cluster.ask, 1, "KV.KEYSPACE", "DROP", "merged")
+        self.file.write_bytes(rdb_file(b"".join(key(f"k{i}") for i in range(3000))))
+        self.expect(0, "no differences", self.file, "--map-db", "0=merged", "--verify")
+
+
+class FewFiles(Cluster):
+    def start(self, *extra):
+        run("cluster", "start", "--base-port", self.base, "--data", self.data, "--detach", *extra,
+            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (600, 600)))
+
+
+class LimitOfClients(ImportTest):
+    cluster_type = FewFiles
+
+    def test_one_connection_is_enough(self):
+        self.file.write_bytes(rdb_file(many_keys()))
+        limit = int(re.search(r"maxclients:(\d+)", self.kvorum.ask("INFO", "clients"))[1])
+        for _ in range(limit - 5):
+            self.enterContext(self.cluster.connect(2)).ask("PING")
+        self.expect(0, "no differences", self.file, "--verify")
+
+
+if __name__ == "__main__":
+    unittest.main()
