@@ -136,6 +136,24 @@ TEST(Plan, RequestsAreAsTheOptionsSay) {
   EXPECT_GT(values.size(), 500u) << "values differ";
 }
 
+TEST(Plan, NoPartOfAValueRepeats) {
+  PlanOptions options;
+  options.reads = 0;
+  options.value_size = 60;
+  Plan plan(options, 0);
+  Bytes out;
+  for (int i = 0; i < 2000; ++i) {
+    plan.next(out);
+  }
+  std::set<std::string> parts;
+  for (const auto& words : words_of(out)) {
+    for (std::size_t begin = 0; begin < 60; begin += 10) {
+      parts.insert(words.at(2).substr(begin, 10));
+    }
+  }
+  EXPECT_EQ(parts.size(), 12'000u);
+}
+
 TEST(Plan, AllReadsAndAllWritesAreJustThat) {
   Bytes out;
   PlanOptions options;

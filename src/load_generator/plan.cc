@@ -9,8 +9,6 @@ namespace kvorum::load {
 namespace {
 
 constexpr ByteView kKeyPrefix = "key:";
-constexpr std::size_t kOtherValues = 4096;  // values differ by where in the letters they begin
-constexpr ByteView kAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
 constexpr ByteView kLineEnd = "\r\n";
 
 // The key 0: the prefix as far as there is room, and noughts.
@@ -20,6 +18,18 @@ Bytes first_key(const PlanOptions& options) {
   const auto prefix = kKeyPrefix.substr(0, room);
   key.replace(0, prefix.size(), prefix);
   return key;
+}
+
+// Six random bits per byte, as the 64 characters from '0' to 'o'. Values that shared their bytes
+// would compress better than real data.
+void write_random_text(Prng& prng, char* out, std::size_t size) {
+  const auto next = [&prng] { return (prng.next() & 0x3f3f3f3f3f3f3f3f) + 0x3030303030303030; };
+  std::uint64_t word = next();
+  for (; size > sizeof(word); size -= sizeof(word), out += sizeof(word)) {
+    std::memcpy(out, &word, sizeof(word));
+    word = next();
+  }
+  std::memcpy(out, &word, size);
 }
 
 }  // namespace
@@ -34,14 +44,11 @@ Plan::Plan(const PlanOptions& options, std::uint64_t thread)
       value_size_(options.value_size) {
   CHECK(options.key_size >= key_digits(options.keys));
   const auto key = first_key(options);
-  letters_.resize(options.value_size + kOtherValues);
-  for (auto& letter : letters_) {
-    letter = kAlphabet[prng_.below(kAlphabet.size())];
-  }
+  const Bytes value(value_size_, '0');
   const ByteView get[] = {"GET", key};
   wire::append_request(get, get_);
   get_key_end_ = get_.size() - kLineEnd.size();
-  const ByteView set[] = {"SET", key, ByteView(letters_).substr(0, value_size_)};
+  const ByteView set[] = {"SET", key, value};
   wire::append_request(set, set_);
   set_key_end_ = set_.find(key) + key.size();
 }
@@ -66,8 +73,7 @@ Kind Plan::next(Bytes& out) {
     fill_next_ += fill_step_;
   }
   append(set_, set_key_end_, key, out);
-  std::memcpy(out.data() + out.size() - kLineEnd.size() - value_size_,
-              letters_.data() + prng_.below(kOtherValues), value_size_);
+  write_random_text(prng_, out.data() + out.size() - kLineEnd.size() - value_size_, value_size_);
   return Kind::kWrite;
 }
 

@@ -50,7 +50,6 @@ class Plan {
   Bytes set_;
   std::size_t get_key_end_ = 0;
   std::size_t set_key_end_ = 0;
-  Bytes letters_;  // values are pieces of it
   std::uint64_t fill_next_ = 0;
   std::uint64_t fill_step_ = 0;  // 0: as drawn
 };
