@@ -2,13 +2,14 @@
 """Three nodes of ours beside Redis and Valkey with two replicas, three of etcd and three of
 ZooKeeper, on this machine, in turn, round by round; prints a table of ratios against our aims.
 
-usage: peers.py [--valkey] [--tail] [--memory] [--others] [--keys N ...] [--rounds N]
+usage: peers.py [--valkey] [--waitaof] [--tail] [--memory] [--others] [--keys N ...] [--rounds N]
                 [--json FILE] [--write]
   --valkey  rates, and the leader's CPU time per request, beside Valkey
+  --waitaof rates beside Valkey with the same guarantee: on the disks of two nodes
   --tail    tail latency beside Valkey
   --memory  memory per key, fill time and restart time beside Redis
   --others  the comparisons with etcd and ZooKeeper, and among the levels
-            Without any of these four, it runs all of them.
+            Without any of these five, it runs all of them.
   --keys    the numbers of keys for --memory (1000000 10000000)
   --rounds  runs of each workload (5; at most 3 for --tail and --memory)
   --json    write every result to this file
@@ -45,7 +46,7 @@ PAGE = os.path.join(ROOT, "docs", "reference", "benchmarks.md")
 IMAGES = os.path.join(ROOT, "docs", "images")
 # The parts of a run, with the peers that each needs. Each part has a marked section in PAGE.
 PARTS = {"peers": (Redis, Etcd, ZooKeeper), "memory": (Redis,), "valkey": (Valkey,),
-         "tail": (Valkey,)}
+         "waitaof": (Valkey,), "tail": (Valkey,)}
 MANY = 1_000_000  # keys; above this, leaderless keyspaces and append-only files are not measured
 CLIENTS = (1, 4, 16, 64, 128)  # steps of the plot
 LEVEL_ROUNDS, RESTARTS, LONG_ROUNDS = 3, 3, 3
@@ -109,7 +110,8 @@ class Run:
 
     def go(self, parts):
         steps = {"peers": self.measure_peers, "memory": self.measure_memory,
-                 "valkey": self.measure_valkey, "tail": self.measure_tail}
+                 "valkey": self.measure_valkey, "waitaof": self.measure_waitaof,
+                 "tail": self.measure_tail}
         for part in parts:
             self.rows = self.parts[part] = []
             steps[part]()
@@ -155,6 +157,28 @@ class Run:
                 if load.lease:
                     ours.cluster.ask(ours.leader(), "KV.POLICY", "DEL", "main", "key:")
 
+    def measure_waitaof(self):
+        """Valkey's clients wait until the primary and a replica have synced each pipeline."""
+        build_loads([Valkey])
+        with (contextlib.closing(Ours()) as ours,
+              contextlib.closing(Valkey(flags=valkey_loads.FLAGS[valkey_loads.SYNCING])) as valkey):
+            for system in (ours, valkey):
+                system.fill(KEYS)
+            for depth in valkey_loads.WAITING_DEPTHS:
+                work = f"linearizable SET, 50 connections, P={depth}"
+                self.say(f"beside Valkey with WAITAOF: {work}")
+                rounds = [[measure(valkey_loads.batch_load(system.port(system.leader()), depth,
+                                                           waits=system is valkey))
+                           for system in (ours, valkey)] for _ in range(self.rounds)]
+                self.add_rates(work, valkey_loads.WAITING, list(zip(*rounds, strict=True)),
+                               valkey_loads.WAITING_AIM)
+
+    def add_rates(self, work, peer, sides, aim):
+        """`sides` has our Figures of each round, and the peer's."""
+        rates = [[one.rate for one in side] for side in sides]
+        p50 = tuple(statistics.median(one.p50 for one in side) for side in sides)
+        self.rows.append(Row(work, "/s", rates[0], peer, rates[1], aim, p50))
+
     def measure_load(self, load, sha, systems):
         """Adds a row with the rate beside each peer, and one with the main thread's CPU time."""
         found = {name: [] for name in systems}
@@ -168,11 +192,7 @@ class Run:
                 found[name].append(measure(load.arguments(system.port(leader), sha, database)))
                 cpu_us[name].append((thread_cpu_seconds(pid)[0] - before) * 1e6 / load.requests)
         for name in load.peers:
-            sides = found[Ours.name], found[name]
-            rates = [[one.rate for one in side] for side in sides]
-            p50 = tuple(statistics.median(one.p50 for one in side) for side in sides)
-            self.rows.append(Row(load.name, "/s", rates[0], name, rates[1], load.aims.get(name),
-                                 p50))
+            self.add_rates(load.name, name, (found[Ours.name], found[name]), load.aims.get(name))
         self.rows.append(Row(f"{load.name}: CPU time", "µs", cpu_us[Ours.name],
                              valkey_loads.FROM_MEMORY, cpu_us[valkey_loads.FROM_MEMORY],
                              load.cpu_aim))
@@ -454,7 +474,7 @@ def main():
     parser.add_argument("--json")
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--keys", type=int, nargs="+", default=[MANY, 10 * MANY])
-    for part in ("valkey", "tail", "memory"):
+    for part in ("valkey", "waitaof", "tail", "memory"):
         parser.add_argument(f"--{part}", action="store_true")
     parser.add_argument("--others", action="store_true", dest="peers")
     options = parser.parse_args()

@@ -2,12 +2,18 @@
 
 import dataclasses
 
-from works import KEYS
+from works import BATCH_LOAD, KEYS
 
 FROM_MEMORY, SYNCING = "Valkey from memory", "Valkey, appendfsync always"
 # How each of the two is started.
 FLAGS = {FROM_MEMORY: ("--appendonly", "no"),
          SYNCING: ("--appendonly", "yes", "--appendfsync", "always")}
+WAITING = "Valkey with WAITAOF"  # started like SYNCING
+WAITING_DEPTHS, WAITING_AIM, WAITING_SECONDS = (1, 16), 3.0, 2
+
+
+def batch_load(port: int, depth: int, waits: bool) -> list[str]:
+    return [BATCH_LOAD, *map(str, (port, depth, KEYS, WAITING_SECONDS)), *["waitaof"] * waits]
 
 
 @dataclasses.dataclass(frozen=True)

@@ -7,10 +7,11 @@ import os
 import re
 import subprocess
 
-from systems import BINARY, ROOT, Etcd, Redis, ZooKeeper
+from systems import BINARY, ROOT, Etcd, Redis, Valkey, ZooKeeper
 
 BUILT = os.path.join(ROOT, "build", "bench-load")
 ETCD_LOAD, ZK_LOAD = os.path.join(BUILT, "etcd_load"), os.path.join(BUILT, "zk_load")
+BATCH_LOAD = os.path.join(BUILT, "batch_load")
 DRIVERS = os.path.join(ROOT, "bench", "drivers")
 HTTP_LOAD = os.path.join(DRIVERS, "http_load.lua")
 KEYS = 100_000
@@ -26,6 +27,9 @@ def build_loads(peers):
     if Etcd in peers:
         subprocess.run(["go", "build", "-o", ETCD_LOAD, os.path.join(DRIVERS, "etcd_load.go")],
                        env={**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode"},
+                       check=True)
+    if Valkey in peers:
+        subprocess.run(["cc", "-O2", "-o", BATCH_LOAD, os.path.join(DRIVERS, "batch_load.c")],
                        check=True)
     if ZooKeeper in peers:
         subprocess.run(["cc", "-O2", "-DTHREADED", "-o", ZK_LOAD,
@@ -195,7 +199,7 @@ def read_load(text):
 
 
 READERS = {os.path.basename(BINARY): read_kvorum, "redis-benchmark": read_redis_benchmark,
-           "wrk": read_wrk, "etcd_load": read_load, "zk_load": read_load}
+           "wrk": read_wrk, "etcd_load": read_load, "zk_load": read_load, "batch_load": read_load}
 
 
 def measure(command):
