@@ -29,11 +29,6 @@ node::ProcessFigures process_figures(std::int64_t start_seconds, const std::stri
   const auto resources = resource_usage(data);
   figures.resident_bytes = resources.memory_resident.value_or(0);
   figures.free_bytes = resources.disk_free;
-  std::error_code failed;
-  for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
-    static_cast<void>(file);
-    ++figures.open_files;
-  }
   return figures;
 }
 

@@ -36,6 +36,7 @@
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
 #include "app/server/memory_trimmer.h"
+#include "app/server/open_files.h"
 #include "app/server/peer_list.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
@@ -214,8 +215,9 @@ std::function<node::ProcessFigures()> figures_of_process(const std::string& data
                                                          const ClusterConfig& config) {
   const auto start = std::chrono::duration_cast<std::chrono::seconds>(
       std::chrono::system_clock::now().time_since_epoch());
-  return [start, data, reserve = config.reserve_bytes] {
+  return [start, data, reserve = config.reserve_bytes, files = OpenFiles()]() mutable {
     auto figures = process_figures(start.count(), data);
+    figures.open_files = files.count(std::chrono::steady_clock::now());
     figures.reserve_bytes = reserve;
     return figures;
   };

@@ -54,6 +54,7 @@ void Pipeline::enqueue(Session& session, Pending&& pending, const Command& comma
     start(session, queued, command);
   }
   if (first) {
+    sessions_.on_queued(session);
     advance(session);
   }
 }

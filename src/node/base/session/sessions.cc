@@ -38,6 +38,7 @@ void Sessions::close(Session& session) {
   }
   const auto id = session.id;
   last_found_ = nullptr;
+  queued_.erase(id);
   hosted_.erase(id) > 0 ? lanes_.erase(id) : all_.erase(id);
 }
 
@@ -65,6 +66,7 @@ Session& Sessions::open_hosted(HostedOutlet& outlet) {
 void Sessions::close_lane(const Session& lane) {
   const auto id = lane.id;
   last_found_ = nullptr;
+  queued_.erase(id);
   lanes_.erase(id);
 }
 
@@ -98,6 +100,13 @@ std::vector<Session*> Sessions::select_with_hosted(
 
 bool Sessions::idle() const {
   return std::all_of(begin(), end(), [](const auto& entry) { return entry.second->queue.empty(); });
+}
+
+std::size_t Sessions::count_listening() const {
+  boost::unordered::erase_if(queued_, [this](ConnId id) { return at(id).queue.empty(); });
+  return static_cast<std::size_t>(std::count_if(queued_.begin(), queued_.end(), [this](ConnId id) {
+    return !is_lane(id) && is_listening(at(id));
+  }));
 }
 
 ReplyWriter& Sessions::filtered_reply(const Session& session) const {

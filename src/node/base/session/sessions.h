@@ -2,6 +2,7 @@
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <functional>
 #include <map>
 #include <memory>
@@ -51,6 +52,10 @@ class Sessions {
   std::vector<Session*> select_with_hosted(
       const std::function<bool(const Session&)>& matches) const;
   bool idle() const;
+  // Call it when a request enters the session's empty queue.
+  void on_queued(const Session& session) { queued_.insert(session.id); }
+  // The connections that are is_listening(). Idle ones add nothing to its cost.
+  std::size_t count_listening() const;
 
   Connections& connections() const { return connections_; }
   BlockPool& pool() { return pool_; }
@@ -84,6 +89,8 @@ class Sessions {
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> lanes_;
   std::map<ConnId, Session*> hosted_;  // among the lanes
+  // Includes every session that has a request. count_listening() removes the others.
+  mutable boost::unordered_flat_set<ConnId> queued_;
   ConnId last_lane_{kLaneBit};
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   bool paused_ = false;

@@ -95,11 +95,8 @@ status::Info Info::collect(Args sections, KeyspaceId selected,
       {"Health", &Info::add_health, false, false},
       {"Events", &Info::add_events, false, false},
   };
-  // Measuring the process takes time for every open connection.
-  const bool is_poll = sections.size() == 1 &&
-                       (same_word(sections[0], "HEALTH") || same_word(sections[0], "EVENTS"));
   const auto& measure = deps_.runtime.options().process;
-  const Sample sample{measure && !is_poll ? measure() : ProcessFigures(),
+  const Sample sample{measure ? measure() : ProcessFigures(),
                       deps_.sessions.connections().figures(), selected, cluster_client};
   status::Info info;
   info.sections.reserve(std::size(kSections));
@@ -165,12 +162,10 @@ void Info::add_server(const Sample& sample, status::Section& out) const {
 }
 
 void Info::add_clients(const Sample& sample, status::Section& out) const {
-  const auto blocked = std::count_if(deps_.sessions.begin(), deps_.sessions.end(),
-                                     [](const auto& entry) { return is_listening(*entry.second); });
   out.fields = {
       {"connected_clients", sample.clients.connected},
       {"maxclients", sample.clients.limit},
-      {"blocked_clients", blocked},
+      {"blocked_clients", deps_.sessions.count_listening()},
       {"pubsub_clients", deps_.pubsub.subscriptions.clients()},
       {"tracking_clients", deps_.pubsub.tracking.clients()},
   };

@@ -76,6 +76,22 @@ TEST_F(NodeSettings, APauseOfWritesHoldsPfcountAndPublish) {
   EXPECT_THAT(ask("INFO clients"), HasSubstr("blocked_clients:2\r"));
 }
 
+TEST_F(NodeSettings, AClientCountsAsBlockedEachTimeThatItWaits) {
+  auto worker = connect();
+  for (int round = 0; round < 2; ++round) {
+    const auto replies = worker.count();
+    worker.send("SET k v");
+    worker.send("BLPOP jobs 0");
+    ASSERT_EQ(ask("SET k w"), "OK");
+    ASSERT_EQ(ask("SET k x"), "OK");
+    ASSERT_EQ(ask("SET k y"), "OK");
+    EXPECT_THAT(ask("INFO clients"), HasSubstr("blocked_clients:1\r"));
+    ASSERT_EQ(ask("RPUSH jobs a"), "1");
+    ASSERT_TRUE(cluster.run_until([&] { return worker.count() == replies + 2; }));
+    EXPECT_THAT(ask("INFO clients"), HasSubstr("blocked_clients:0\r"));
+  }
+}
+
 TEST_F(NodeSettings, ShutdownAbortsATransaction) {
   EXPECT_THAT(connect().packet({"MULTI", "SHUTDOWN", "EXEC"}),
               ElementsAre("OK", HasSubstr("not allowed inside"), StartsWith("-EXECABORT")));
