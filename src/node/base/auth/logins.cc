@@ -1,6 +1,7 @@
 #include "node/base/auth/logins.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -88,9 +89,11 @@ void Logins::refresh() {
   if (previous == nullptr) {
     return;
   }
+  std::set<ByteView> changed;
   for (const auto& [name, user] : deps_.users.current().all) {
     if (const auto* old = previous->find(name); old == nullptr || to_text(*old) != to_text(user)) {
       guesses_.forget(name);
+      changed.insert(name);
     }
   }
   std::vector<ConnId> revoked;
@@ -113,7 +116,7 @@ void Logins::refresh() {
     const bool stays = user != nullptr && user->on;
     if (!stays) {
       revoked.push_back(id);
-    } else if (to_text(*user) != to_text(*session->login.user)) {
+    } else if (user->name != session->login.user->name || changed.contains(user->name)) {
       session->transaction.refuse();  // its commands were allowed by other rules
       deps_.sessions.connections().on_passwords_changed(id);
     }
