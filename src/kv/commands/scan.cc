@@ -133,6 +133,9 @@ struct Slice {
 
 Slice next_rows(const Command& command, const Table& table) {
   constexpr std::size_t kBytes = std::size_t{1} << 20;
+  constexpr std::size_t kMinBatchBuckets = 16;
+  constexpr std::size_t kMaxBatchBuckets = 256;
+  constexpr std::size_t kMaxRowsPerBucket = 4;  // on average; a full table has 1.6
   const ScanRange range(command);
   auto position = std::max(static_cast<std::uint64_t>(command.number), range.begin);
   const auto count =
@@ -140,12 +143,27 @@ Slice next_rows(const Command& command, const Table& table) {
   Slice slice;
   slice.rows.reserve(std::min(count, table.size()));
   std::size_t bytes = 0;
+  bool is_near_limit = false;
   while (position < range.end && slice.rows.size() < count && bytes < kBytes) {
     const auto before = slice.rows.size();
-    range.next_bucket(table, position, slice.rows);
+    const auto from = position;
+    const auto buckets =
+        std::min(std::min(count - before, table.size()) / kMaxRowsPerBucket, kMaxBatchBuckets);
+    // The cursor may point into a bucket, so the first one comes alone.
+    const bool is_batch = before > 0 && buckets >= kMinBatchBuckets && !is_near_limit;
+    is_batch ? table.rows().next_buckets(position, range.end, buckets, slice.rows)
+             : range.next_bucket(table, position, slice.rows);
+    std::size_t added = 0;
     for (auto i = before; i < slice.rows.size(); ++i) {
-      bytes += slice.rows[i]->key().size() +
+      added += slice.rows[i]->key().size() +
                (command.op == Op::kDump ? table.value_bytes(*slice.rows[i]) : 0);
+    }
+    if (is_batch && (bytes + added >= kBytes || slice.rows.size() >= count)) {
+      is_near_limit = true;  // the slice ends with the very bucket that reaches it
+      slice.rows.resize(before);
+      position = from;
+    } else {
+      bytes += added;
     }
   }
   slice.seen = slice.rows.size();

@@ -227,6 +227,40 @@ TEST_F(ScanTest, OneReadLooksAtSomeRowsOnly) {
   EXPECT_LT(reply.take().size(), std::size_t{3} << 20);
 }
 
+TEST_F(ScanTest, LargePagesHaveTheKeysBetweenTheirCursors) {
+  constexpr std::uint64_t kKeys = 3000;
+  std::set<Bytes> live;
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    log_.apply(set(*live.insert(key_of(i)).first));
+  }
+  for (std::uint64_t i = 0; i < kKeys; i += 7) {
+    log_.apply(del(key_of(i)));
+    live.erase(key_of(i));
+  }
+  for (const std::int64_t count : {70, 500, 4096}) {
+    for (const auto& first : {key_of(2), key_of(3), key_of(4)}) {
+      const auto from = order_of(first) + 1;  // inside a bucket
+      const auto page = scan(machine_, from, count);
+      std::multiset<Bytes> expected;
+      std::ranges::copy_if(live, std::inserter(expected, expected.end()), [&](const Bytes& key) {
+        return order_of(key) >= from && (page.cursor == 0 || order_of(key) < page.cursor);
+      });
+      EXPECT_EQ(std::multiset<Bytes>(page.keys.begin(), page.keys.end()), expected);
+      EXPECT_LT(page.keys.size(), count + 10);
+    }
+  }
+  EXPECT_EQ(scan_all(machine_, kScanRows, {"{tag}*"}).size(),
+            std::ranges::count_if(live, [](const Bytes& key) { return key[0] == '{'; }));
+}
+
+TEST_F(ScanTest, APageOfLongKeysEndsAtItsSizeLimit) {
+  for (std::uint64_t i = 0; i < 1000; ++i) {
+    log_.apply(set(key_of(i) + Bytes(16 << 10, 'x')));
+  }
+  EXPECT_LT(scan(machine_, 0, kScanRows).keys.size(), 75U);
+  EXPECT_EQ(scan_all(machine_, kScanRows).size(), 1000U);
+}
+
 TEST_F(ScanTest, DigestIsSixteenHexDigits) {
   EXPECT_EQ(log_.read({Op::kDigest}), "\"0000000000000000\"");
   log_.apply(set("a"));

@@ -355,6 +355,48 @@ void Rows::next_bucket(std::uint64_t& position, std::vector<const Row*>& out) co
   }
 }
 
+// Takes the first rows of all chains, then their second ones, and so on. It appends without a
+// branch, because no predictor can know which buckets are empty and where a chain ends.
+void Rows::next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
+                        std::vector<const Row*>& out) const {
+  constexpr std::size_t kShortKeyBytes = 32;
+  const auto before = out.size();
+  auto size = before;
+  const auto append = [&out, &size](const Row* row) {
+    out[size] = row;
+    size += row != nullptr ? 1 : 0;
+  };
+  out.resize(before + count);
+  while (size < before + count) {
+    const std::uint64_t slot = next_occupied(position >> 48);
+    position = std::max(position, slot << 48);
+    if (position >= end) {
+      break;
+    }
+    const auto& in = table_at(slot);
+    const unsigned shift = 48 - static_cast<unsigned>(in.bits);
+    auto bucket = (position - (slot << 48)) >> shift;
+    for (const auto buckets = in.size(); bucket < buckets && size < before + count; ++bucket) {
+      append(in.buckets[bucket]);
+    }
+    position = (slot << 48) + (bucket << shift);
+  }
+  for (auto first = before; first < size;) {
+    const auto last = size;
+    out.resize(last + (last - first));
+    for (auto at = first; at < last; ++at) {
+      const auto address = reinterpret_cast<std::uintptr_t>(out[at]);
+      bring_near(out[at]);
+      bring_near(reinterpret_cast<const void*>(address + sizeof(Row) + kShortKeyBytes - 1));
+    }
+    for (; first < last; ++first) {
+      append(out[first]->next_);
+    }
+  }
+  out.resize(size);
+  work::charge(work::kLookupNs * static_cast<std::int64_t>(size - before));
+}
+
 const Row* Rows::random(std::uint64_t draw) const {
   if (live_ == 0) {
     return nullptr;

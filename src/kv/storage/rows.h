@@ -260,6 +260,10 @@ class Rows {
   // ones included, and moves `position` behind it: to kEnd when there is no more. Skips the slots
   // without a live row.
   void next_bucket(std::uint64_t& position, std::vector<const Row*>& out) const;
+  // The same for up to `count` such buckets before `end`, where a slot begins, with their rows in
+  // any order. Their cache misses overlap. `position` must come from one of these two functions.
+  void next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
+                    std::vector<const Row*>& out) const;
   // A live row; every row about as likely for a uniform draw. Null: none.
   const Row* random(std::uint64_t draw) const;
 
