@@ -44,7 +44,7 @@ inline constexpr std::size_t kPushBytes = std::size_t{256} << 10;
 constexpr std::size_t step_bytes(std::size_t rows) {
   return std::clamp(rows * (kBatchBytes / kStepRows / kMaxStepScale), kPushBytes, kBatchBytes);
 }
-inline constexpr std::uint32_t kLeaves = 1u << (4 * Table::kDepth);
+inline constexpr std::uint32_t kLeaves = Table::kLastLevelRanges;
 static_assert(Table::kFanOut == 1 << 4);
 // What one event-loop iteration examines in the search for records that can be dropped.
 inline constexpr Table::Slice kScanSlice{128, std::size_t{256} << 10, 64};

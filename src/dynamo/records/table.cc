@@ -102,7 +102,7 @@ Range Table::range_of(std::uint64_t hash, int level) {
   return {static_cast<std::uint8_t>(level), static_cast<std::uint32_t>(number)};
 }
 
-Table::Table() : leaves_(std::size_t{1} << (kBits * kDepth)) {
+Table::Table() : leaves_(kLastLevelRanges) {
   memory_bytes_ += leaves_.size() * sizeof(Leaf);
   key_bytes_ = memory_bytes_;
 }
@@ -339,6 +339,7 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     if (place.known) {
       last_ = {};
       slots.erase(at);
+      update_occupied(leaf_of(place.hash));
       if (changed) {
         erased_.emplace_back(key);
       }
@@ -376,6 +377,7 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     slots.reserve(room + room / 4 + 1);
   }
   slots.insert(slots.begin() + static_cast<std::ptrdiff_t>(place.at), std::move(fresh));
+  update_occupied(leaf_of(place.hash));
   add_memory((slots.capacity() - room) * sizeof(Slot));
   last_.known = true;
 }

@@ -47,6 +47,8 @@ class Table {
   static constexpr int kFanOut = 1 << kBits;
   static constexpr int kDepth = 3;  // 4096 ranges at the last level
 
+  static constexpr std::uint32_t kLastLevelRanges = 1U << (kBits * kDepth);
+
   static bool has(Range range);  // whether there is such a range; ask of what came from elsewhere
   static std::uint64_t hash_of(ByteView key);
   static Range range_of(std::uint64_t hash, int level);
@@ -174,10 +176,16 @@ class Table {
   // table. Cold ones come without their values.
   void each(Range range,
             const std::function<bool(const std::string& key, const Row& row)>& visit) const;
+  // The same without any values, for the keys that `wants` accepts. It is asked about every key.
+  void each_versions(Range range, const std::function<bool(ByteView key)>& wants,
+                     const std::function<void(ByteView key, const Row& row)>& visit) const;
+  // The first range of the last level from this one on that has rows, or kLastLevelRanges.
+  std::uint32_t next_occupied(std::uint32_t number) const;
 
  private:
   // The first lap of the clock may start anywhere, and the third evicts what the second unmarked.
   static constexpr unsigned kLaps = 3;
+  static constexpr std::uint32_t kWordBits = 64;
 
   // A row is one block: Head, key, encoded row. Of a cold one: the bytes that its row had, then the
   // row with empty values.
@@ -217,6 +225,7 @@ class Table {
 
   void put(ByteView key, const Row& row, bool changed, bool on_disk);
   Item item_of(const Slot& slot) const;
+  void update_occupied(std::size_t leaf);
   void drop_large(ByteView key);
   template <class Visit>
   bool walk(std::uint64_t& next, Slice& slice, const Visit& visit);
@@ -235,6 +244,7 @@ class Table {
   void add_memory(std::size_t bytes);  // modulo 2^64
 
   std::vector<Leaf> leaves_;
+  std::array<std::uint64_t, kLastLevelRanges / kWordBits> occupied_{};  // a bit for each leaf
   std::map<Bytes, std::unique_ptr<LargeRecord>, std::less<>> large_;
   mutable Place last_;  // what was looked up last: a change mostly follows
   mutable Row found_;   // what find() unpacked last

@@ -1,5 +1,6 @@
 // The sums, fingerprints and rows of a table's hash ranges, and their release.
 #include <algorithm>
+#include <bit>
 
 #include "base/check.h"
 #include "base/prefetch.h"
@@ -54,6 +55,45 @@ void Table::each(Range range,
       }
     }
   }
+}
+
+void Table::each_versions(Range range, const std::function<bool(ByteView key)>& wants,
+                          const std::function<void(ByteView key, const Row& row)>& visit) const {
+  Row row;
+  for (const auto& leaf : leaves(range)) {
+    const auto& slots = leaf.slots;
+    for (std::size_t at = 0, fetched = 0; at < slots.size(); ++at) {
+      for (; fetched < std::min(slots.size(), at + kFetch); ++fetched) {
+        bring_near(slots[fetched].block.get());
+      }
+      const Slot& slot = slots[at];
+      if (!wants(slot.key())) {
+        continue;
+      }
+      if (slot.head().cold != 0) {
+        unpack(slot, row);
+      } else {
+        Reader reader(slot.row());
+        CHECK(decode_versions(reader, row).has_value());
+      }
+      visit(slot.key(), row);
+    }
+  }
+}
+
+void Table::update_occupied(std::size_t leaf) {
+  const auto bit = std::uint64_t{1} << leaf % kWordBits;
+  auto& word = occupied_[leaf / kWordBits];
+  word = leaves_[leaf].slots.empty() ? word & ~bit : word | bit;
+}
+
+std::uint32_t Table::next_occupied(std::uint32_t number) const {
+  for (; number < kLastLevelRanges; number = (number | (kWordBits - 1)) + 1) {
+    if (const auto rest = occupied_[number / kWordBits] >> number % kWordBits) {
+      return number + static_cast<std::uint32_t>(std::countr_zero(rest));
+    }
+  }
+  return kLastLevelRanges;
 }
 
 void Table::each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const {

@@ -438,6 +438,43 @@ TEST(Table, KnowsItsRanges) {
   EXPECT_EQ(Table::range_of(0x1230'0000'0000'0000, 2), (Range{2, 0x12}));
 }
 
+TEST(OccupiedRanges, AreExactlyThoseWithRows) {
+  Prng prng(1);
+  Table table;
+  for (std::uint64_t n = 0; n < 2000; ++n) {
+    table.replace(key_of(prng.below(600)), prng.chance(1, 2) ? random_row(prng) : Row());
+  }
+  auto next = Table::kLastLevelRanges;
+  for (auto number = next; number-- > 0;) {
+    next = table.prints({Table::kDepth, number}).empty() ? next : number;
+    ASSERT_EQ(table.next_occupied(number), next);
+  }
+  EXPECT_EQ(Table().next_occupied(0), Table::kLastLevelRanges);
+}
+
+TEST(LongRows, AListingOfVersionsCopiesNoValue) {
+  Row row;
+  Sibling fresh;
+  fresh.dot = {replica(1), 1};
+  fresh.deadline = WallMs(7);
+  fresh.value = Bytes(1000, 'v');
+  put(row, fresh, {});
+  Table table;
+  table.load("hot", row, true, false);
+  table.load("cold", row, true, true);
+  table.load("unwanted", row, true, false);
+  ASSERT_TRUE(table.is_cold("cold"));
+  std::map<Bytes, Sibling> listed;
+  table.each_versions(
+      {}, [](ByteView key) { return key != "unwanted"; },
+      [&](ByteView key, const Row& versions) { listed[Bytes(key)] = versions.siblings.at(0); });
+  EXPECT_EQ(listed.size(), 2U);
+  for (const auto* key : {"hot", "cold"}) {
+    EXPECT_EQ(listed[key].value, "");
+    EXPECT_EQ(listed[key].deadline, fresh.deadline);
+  }
+}
+
 TEST(LongRows, VersionsAreFoundWithoutCopyingTheValues) {
   Row row;
   for (const std::uint64_t node : {1U, 2U}) {

@@ -86,7 +86,7 @@ void Walk::status(ByteView text) {
 }
 
 void Walk::integer(std::int64_t value) {
-  if (part_ == Part::kHead) {  // EXISTS of some of the keys
+  if (part_ == Part::kHead) {  // EXISTS of some of the keys, or DBSIZE of a partition
     count_ += static_cast<std::size_t>(value);
     return end_read();
   }
@@ -103,6 +103,14 @@ void Walk::bulk(ByteView bytes) {
   if (slot_ && (count_ - rows_left_ >= max_rows_ || slot_of(bytes) != *slot_)) {
     --count_;
     return take(0);
+  }
+  if (op_ == Op::kKeys) {  // the key is the whole row
+    auto& rows = rows_.back();
+    const auto before = rows.size();
+    kv::ReplyRecorder(rows).bulk(bytes);
+    bytes_ += rows.size() - before;
+    --rows_left_;
+    return end_read();
   }
   if (op_ == Op::kDump && !key_) {
     key_ = bytes;

@@ -47,6 +47,8 @@ class Walk final : public ReplyWriter {
   // Whose rows come next, and the read of them. Its reply, [cursor, [row, ...]], goes to this walk.
   PartitionId partition() const { return partitions_[at_]; }
   Command next() const;
+  // Whether the number of the partition's keys may take the place of that reply.
+  bool accepts_count() const { return op_ == Op::kDbSize && !slot_ && cursor_ == 0; }
   std::size_t bytes() const { return bytes_; }  // of what it keeps
   // Makes it too long for any limit.
   void overflow() { bytes_ = SIZE_MAX; }
@@ -55,6 +57,7 @@ class Walk final : public ReplyWriter {
 
   // The next piece of what the command answers. True: that was the last.
   bool tell(ReplyWriter& out);
+  bool has_begun_reply() const { return begun_; }
   // All that is left of it.
   void reply(ReplyWriter& out);
 

@@ -49,6 +49,7 @@ void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector
 // KV.DIGEST over those of the partitions that `core` holds.
 void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& partitions,
                   ReplyWriter& reply);
+inline constexpr std::uint32_t kScannedPartitions = 16;  // by one SCAN, at most
 // SCAN, which begins at its cursor and ends before the next partition that is not here. The cursor
 // has the partition's ordinal in its upper 16 bits and a range of its table below, so it is good at
 // any node that holds it.

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "base/checksum.h"
 #include "kv/base/glob.h"
@@ -28,10 +29,6 @@ bool is_listed(const dynamo::Row& row, bool merges, const Command& command, Wall
   });
 }
 
-kv::Glob pattern_of(const Command& command) {
-  return kv::Glob(command.args.empty() ? ByteView("*") : command.args[0]);
-}
-
 // What SCAN or KV.DUMP tells of the next rows.
 struct Found {
   std::size_t seen = 0;   // rows looked at
@@ -42,66 +39,73 @@ struct Found {
   std::uint64_t next = 0;   // the cursor; 0: at the end
 };
 
-// The rows of one range of the table's last level. Whole ranges, so that no key is told twice or
-// left out whatever comes and goes meanwhile.
-void look_at(const dynamo::Table& table, bool merges, std::uint64_t range, const Command& command,
-             WallMs now, Found& found) {
-  const auto pattern = pattern_of(command);
+void dump_range(const dynamo::Table& table, bool merges, dynamo::Range range, Found& found) {
   kv::ReplyRecorder reply(found.rows);
-  table.each({dynamo::Table::kDepth, static_cast<std::uint32_t>(range)},
-             [&](const std::string& key, const dynamo::Row& row) {
-               ++found.seen;
-               found.bytes += key.size();
-               if (command.op == Op::kDump) {
-                 ++found.count;
-                 if (row.cold()) {
-                   found.cold.push_back(key);
-                 }
-                 reply.array(2);
-                 reply.bulk(key);
-                 if (merges && !row.cold()) {
-                   found.bytes += reply_merge_record(table, key, false, reply);
-                   return true;
-                 }
-                 reply_siblings(row, reply);
-                 for (const auto& sibling : row.siblings) {
-                   found.bytes += sibling.value.size();
-                 }
-               } else if (is_listed(row, merges, command, now) && pattern.matches(key)) {
-                 ++found.count;
-                 reply.bulk(key);
-               }
-               return true;
-             });
+  table.each(range, [&](const std::string& key, const dynamo::Row& row) {
+    ++found.seen;
+    found.bytes += key.size();
+    ++found.count;
+    if (row.cold()) {
+      found.cold.push_back(key);
+    }
+    reply.array(2);
+    reply.bulk(key);
+    if (merges && !row.cold()) {
+      found.bytes += reply_merge_record(table, key, false, reply);
+      return true;
+    }
+    reply_siblings(row, reply);
+    for (const auto& sibling : row.siblings) {
+      found.bytes += sibling.value.size();
+    }
+    return true;
+  });
 }
 
-// SCAN goes on from one partition to the next, as long as they are here. `alone`: it ends with the
-// cursor's own.
-Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& command, bool alone,
-           WallMs now) {
+// SCAN goes on from one partition to the next, as long as they are here, for at most `partitions`.
+// It reads whole ranges of the table's last level, so that no key is returned twice or left out,
+// whatever comes and goes meanwhile.
+Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
+           std::uint32_t partitions, WallMs now) {
   constexpr std::size_t kBytes = std::size_t{1} << 20;
-  constexpr std::uint64_t kRanges = std::uint64_t{1} << (4 * dynamo::Table::kDepth);
-  static_assert(dynamo::Table::kFanOut == 16);
+  constexpr std::uint64_t kRanges = dynamo::Table::kLastLevelRanges;
   const auto wanted =
       static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kv::kScanRows));
-  auto ordinal = scan_ordinal(command);
-  auto range = static_cast<std::uint64_t>(command.number) & (kEnd - 1);
+  const bool merges = keyspace.conflict == Conflict::kMerge;
+  const kv::Glob pattern(command.args.empty() ? ByteView("*") : command.args[0]);
   Found found;
-  while (ordinal < keyspace.partitions && found.seen < wanted && found.bytes < kBytes) {
+  const std::function matches = [&](ByteView key) {
+    ++found.seen;
+    found.bytes += key.size();
+    return pattern.matches(key);
+  };
+  const std::function list = [&](ByteView key, const dynamo::Row& row) {
+    if (is_listed(row, merges, command, now)) {
+      ++found.count;
+      kv::ReplyRecorder(found.rows).bulk(key);
+    }
+  };
+  auto ordinal = scan_ordinal(command);
+  const auto end = std::min(ordinal + partitions, keyspace.partitions);
+  auto number = static_cast<std::uint32_t>(
+      std::min(static_cast<std::uint64_t>(command.number) & (kEnd - 1), kRanges));
+  while (ordinal < end && found.seen < wanted && found.bytes < kBytes) {
     const auto* table = core.table(partitions_of(keyspace)[ordinal]);
     if (table == nullptr) {  // who holds it goes on
-      ordinal = alone ? keyspace.partitions : ordinal;
       break;
     }
-    for (; range < kRanges && found.seen < wanted && found.bytes < kBytes; ++range) {
-      look_at(*table, keyspace.conflict == Conflict::kMerge, range, command, now, found);
+    number = table->next_occupied(number);
+    if (number < kRanges) {
+      const dynamo::Range range{dynamo::Table::kDepth, number++};
+      command.op == Op::kDump ? dump_range(*table, merges, range, found)
+                              : table->each_versions(range, matches, list);
     }
-    if (range >= kRanges) {
-      ordinal = alone ? keyspace.partitions : ordinal + 1;
-      range = 0;
+    if (number == kRanges) {
+      ++ordinal;
+      number = 0;
     }
   }
-  found.next = ordinal < keyspace.partitions ? std::uint64_t{ordinal} << kHashBits | range : 0;
+  found.next = ordinal < keyspace.partitions ? scan_cursor(ordinal) | number : 0;
   return found;
 }
 
@@ -155,7 +159,7 @@ std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key) {
 
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
                WallMs now, ReplyWriter& reply) {
-  reply_found(scan(core, keyspace, command, false, now), reply);
+  reply_found(scan(core, keyspace, command, kScannedPartitions, now), reply);
 }
 
 std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
@@ -165,7 +169,10 @@ std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
     const std::uint64_t ordinal = partition.value() - keyspace.first_partition.value();
     command.number = static_cast<std::int64_t>(ordinal << kHashBits);
   }
-  auto found = scan(core, keyspace, command, true, now);
+  auto found = scan(core, keyspace, command, 1, now);
+  if (core.table(partition) == nullptr || found.next >> kHashBits != scan_ordinal(command)) {
+    found.next = 0;
+  }
   if (found.cold.empty()) {
     reply_found(found, reply);
   }

@@ -15,24 +15,9 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kListedPartitions = 16;  // in one step
-constexpr std::size_t kVerifiedKeys = 128;       // in one step
+constexpr std::size_t kVerifiedKeys = 128;  // in one step
 constexpr std::uint64_t kListingEnd = UINT64_MAX;
 constexpr int kListingStages = 3;
-
-// One key for each of `count` partitions. The keys need not exist.
-std::vector<Bytes> probe_keys(const Keyspace& keyspace, std::uint32_t first, std::size_t count) {
-  std::vector<Bytes> keys(count);
-  for (std::uint64_t number = 0; count > 0; ++number) {
-    auto key = fmt::format("\xff{}", number);
-    const std::size_t ordinal = keyspace.ordinal(keyspace.partition_of(slot_of(key)));
-    if (ordinal >= first && ordinal - first < keys.size() && keys[ordinal - first].empty()) {
-      keys[ordinal - first] = std::move(key);
-      --count;
-    }
-  }
-  return keys;
-}
 
 std::vector<NodeId> replicas_that_answered(const dynamo::Result& read) {
   auto nodes = read.asked;
@@ -70,6 +55,19 @@ bool has_listed_type(const Command& scan, const dynamo::Result& type_read) {
 }
 
 }  // namespace
+
+// A CRC is linear, so running it backwards gives the last two bytes that lead to a given value.
+Bytes probe_key(Slot slot) {
+  constexpr unsigned kPolynomial = 0x11021;  // of slot_of()
+  Bytes key = {'\xff', '\0', '\0'};
+  auto tail = static_cast<unsigned>(slot.value() ^ slot_of(key).value());
+  for (int bit = 0; bit < 16; ++bit) {
+    tail = ((tail & 1) != 0 ? tail ^ kPolynomial : tail) >> 1;
+  }
+  key[1] = static_cast<char>(tail >> 8);
+  key[2] = static_cast<char>(tail);
+  return key;
+}
 
 Listing::Listing(const ScatterRead::Deps& scans, const LeaderlessOperation::Deps& reads,
                  const Terms& terms)
@@ -116,7 +114,8 @@ bool Listing::ready(Session& session) {
       break;
     }
   }
-  return stage_ == Stage::kDone;
+  return stage_ == Stage::kDone && (walk_ == nullptr || failure_ ||
+                                    stream_walk(scans_, session, *walk_, terms_.with_receipt));
 }
 
 Result<void> Listing::advance(Session& session) {
@@ -165,8 +164,11 @@ void Listing::read(Session& session, const Command& exists) {
 void Listing::find_quorum(Session& session) {
   const auto& keyspace = *scans_.keyspaces.of(session);
   const auto first = scan_ordinal(decoded(scan_));
-  const auto keys = probe_keys(
-      keyspace, first, std::min<std::size_t>(keyspace.partitions - first, kListedPartitions));
+  std::vector<Bytes> keys;
+  for (auto i = first; i < std::min(first + kScannedPartitions, keyspace.partitions); ++i) {
+    const auto slot = first_slot(keyspace, partitions_of(keyspace)[i]);
+    keys.push_back(probe_key(Slot(static_cast<std::uint16_t>(slot))));
+  }
   Command exists;
   exists.op = Op::kExists;
   exists.args.assign(keys.begin(), keys.end());
@@ -352,7 +354,7 @@ void Listing::reply_step(ReplyWriter& reply) const {
 
 void Listing::reply(Session& session) {
   auto& reply = scans_.sessions.reply(session);
-  if (terms_.with_receipt) {
+  if (terms_.with_receipt && !is_streaming()) {
     reply.array(2);
   }
   auto& receipt = session.receipt;
@@ -379,7 +381,7 @@ void Listing::reply(Session& session) {
 // The core applies its own timeout to a read.
 std::optional<Error> Listing::cancel(Session& session) {
   is_overdue_ = true;
-  if (is_reading()) {
+  if (is_reading() || is_streaming()) {
     return std::nullopt;
   }
   if (walk_ != nullptr && steps_ > 0) {

@@ -24,6 +24,9 @@ namespace kvorum::node {
 
 inline bool is_listing(Op op) { return op == Op::kScan || op == Op::kKeys || op == Op::kDbSize; }
 
+// A key of the slot that is unlikely to exist.
+Bytes probe_key(Slot slot);
+
 class Listing final : public DataRequest {
  public:
   Listing(const ScatterRead::Deps& scans, const LeaderlessOperation::Deps& reads,
@@ -34,6 +37,7 @@ class Listing final : public DataRequest {
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
   std::size_t held_bytes() const override { return key_bytes_ + (walk_ ? walk_->bytes() : 0); }
+  bool is_streaming() const override { return walk_ != nullptr && walk_->has_begun_reply(); }
   void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 

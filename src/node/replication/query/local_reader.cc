@@ -98,6 +98,12 @@ bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& wal
       runtime_.yield(conn);
       return false;
     }
+    const auto* table = core.table(partition);
+    // Expired keys stay in the table for a while, and only their records show which they are.
+    if (walk.accepts_count() && table != nullptr && table->expiring().rows() == 0) {
+      walk.integer(static_cast<std::int64_t>(table->rows() - table->tombstones()));
+      continue;
+    }
     bool here = true;
     for (const auto& key :
          walk_rows(core, keyspace, partition, walk.next(), clock_.now().wall, walk)) {
@@ -106,7 +112,6 @@ bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& wal
     if (!here) {
       return false;
     }
-    const auto* table = core.table(partition);
     seen += share_of(table == nullptr ? 0 : table->rows());
   }
   return true;

@@ -57,6 +57,21 @@ Error error_of(const Answer& answer) {
 
 }  // namespace
 
+bool stream_walk(const ScatterRead::Deps& deps, Session& session, Walk& walk, bool with_receipt) {
+  if (!deps.sessions.has_room(session)) {
+    return true;
+  }
+  auto& reply = deps.sessions.reply(session);
+  if (with_receipt && !walk.has_begun_reply()) {
+    reply.array(2);
+  }
+  const bool is_complete = walk.tell(reply);
+  if (!is_complete) {
+    deps.runtime.yield(session.id);
+  }
+  return is_complete;
+}
+
 Result<void> ScatterRead::start(Session& session, const Command& command) {
   if (saved_command.empty()) {
     encode(command, saved_command);
@@ -89,32 +104,59 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
 }
 
 bool ScatterRead::ready(Session& session) {
-  return deps_.queries.settled(session.id) && fetch_value(session) &&
-         (walk_ == nullptr ||
-          deps_.reader.continue_scan(session.id, *deps_.keyspaces.of(session), *walk_));
+  if (!is_streaming()) {
+    if (!deps_.queries.settled(session.id) || !fetch_value(session)) {
+      return false;
+    }
+    if (walk_ == nullptr) {
+      return true;
+    }
+    const auto& keyspace = *deps_.keyspaces.of(session);
+    if (!deps_.reader.continue_scan(session.id, keyspace, *walk_)) {
+      return false;
+    }
+    if (has_asked_ || !check_own(keyspace)) {
+      return true;
+    }
+  }
+  return stream_walk(deps_, session, *walk_, terms_.with_receipt);
+}
+
+Result<void> ScatterRead::check_own(const Keyspace& keyspace) const {
+  auto held = deps_.reader.check_held(keyspace, local_);
+  if (held && walk_ != nullptr && deps_.memory.is_too_long(walk_->bytes())) {
+    return tl::unexpected(MemoryBudget::too_long());
+  }
+  return held;
 }
 
 void ScatterRead::reply(Session& session) {
   const auto command = decoded(saved_command);
   const auto asked = deps_.queries.take(session.id);
-  const auto& keyspace = *deps_.keyspaces.of(session);
   auto& reply = deps_.sessions.reply(session);
-  if (terms_.with_receipt) {
-    reply.array(2);
-  }
   std::optional<Error> failed;
-  if (command.op == Op::kSearch) {
-    reply_search(keyspace, asked, command, reply);
+  bool is_leaderless = true;
+  if (is_streaming()) {  // the keyspace may have been dropped since
+    walk_->reply(reply);
   } else {
-    failed = reply_merged(keyspace, asked, command, reply);
+    const auto& keyspace = *deps_.keyspaces.of(session);
+    is_leaderless = keyspace.leaderless();
+    if (terms_.with_receipt) {
+      reply.array(2);
+    }
+    if (command.op == Op::kSearch) {
+      reply_search(keyspace, asked, command, reply);
+    } else {
+      failed = reply_merged(keyspace, asked, command, reply);
+    }
   }
   const bool looks_inside =
       command.op == Op::kDump || command.op == Op::kSearch || command.op == Op::kDigest;
   const auto before = std::pair(session.receipt, session.leaderless.context);
   auto& receipt = session.receipt;
   receipt = this->receipt();
-  receipt.leaderless = keyspace.leaderless();
-  if (keyspace.leaderless()) {  // one replica of each partition tells, whatever was asked
+  receipt.leaderless = is_leaderless;
+  if (is_leaderless) {  // one replica of each partition tells, whatever was asked
     receipt.met = Level{.kind = LevelKind::kQuorum, .w = 1, .r = 1};
   }
   receipt.path = asked.empty() ? Path::kLocal : Path::kCoordinator;
@@ -172,6 +214,7 @@ Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
         std::ranges::find_if(nodes, [&](NodeId node) { return parts.contains(node); });
     parts[asked != nodes.end() ? *asked : nodes.front()].push_back(partition);
   }
+  has_asked_ = !parts.empty();
   Bytes encoded;
   encode(command, encoded);
   for (auto& [node, partitions] : parts) {
@@ -227,11 +270,8 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
       return error_of(*one.answer);
     }
   }
-  if (const auto held = deps_.reader.check_held(keyspace, local_); !held) {
-    return held.error();
-  }
-  if (walk_ != nullptr && deps_.memory.is_too_long(walk_->bytes())) {
-    return MemoryBudget::too_long();
+  if (const auto own = check_own(keyspace); !own) {
+    return own.error();
   }
   std::vector<ByteView> parts;
   for (const auto& one : asked) {

@@ -58,12 +58,15 @@ class ScatterRead final : public DataRequest {
   std::size_t held_bytes() const override {
     return walk_ == nullptr || walk_->bytes() == SIZE_MAX ? 0 : walk_->bytes();
   }
+  bool is_streaming() const override { return walk_ != nullptr && walk_->has_begun_reply(); }
   void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
  private:
   // One replica that is up per partition, as few nodes as the ring's order gives.
   Result<void> ask_partitions(ConnId conn, const Keyspace& keyspace, const Command& command);
+  // Whether the data of this node's partitions can be returned.
+  Result<void> check_own(const Keyspace& keyspace) const;
   bool fetch_value(const Session& session);
   void reply_search(const Keyspace& keyspace, const std::vector<Queries::Asked>& asked,
                     const Command& command, ReplyWriter& reply);
@@ -76,6 +79,11 @@ class ScatterRead final : public DataRequest {
   const Inspection inspection_;
   std::vector<PartitionId> local_;
   std::unique_ptr<Walk> walk_;  // over those
+  bool has_asked_ = false;      // other nodes, for their partitions
 };
+
+// Writes the next piece of a finished walk's reply, in this iteration of the event loop. Returns
+// false if the session is woken for another one.
+bool stream_walk(const ScatterRead::Deps& deps, Session& session, Walk& walk, bool with_receipt);
 
 }  // namespace kvorum::node

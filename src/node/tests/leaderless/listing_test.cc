@@ -1,9 +1,13 @@
 // KEYS, SCAN and DBSIZE in a leaderless keyspace, while replicas fail.
+#include "node/replication/query/listing.h"
+
 #include <gmock/gmock.h>
 
+#include "base/checksum.h"
 #include "base/codec.h"
 #include "kv/commands/row_read.h"
 #include "model/command.h"
+#include "node/replication/leaderless/leaderless_reply.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node {
@@ -100,6 +104,23 @@ TEST(ListingTest, ThePolicyOfAPrefixAppliesToThePatternsThatMayMatchIt) {
   EXPECT_EQ(client.ask("KEYS c*"), "-TIMEOUT 1 of 2 answers");
   EXPECT_EQ(client.ask("DBSIZE"), "-TIMEOUT 1 of 2 answers");
   EXPECT_EQ(client.ask("KEYS page:*"), "[]");
+}
+
+TEST(ListingTest, EverySlotHasAProbeKey) {
+  for (std::uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    ASSERT_EQ(slot_of(probe_key(Slot(slot))), Slot(slot));
+  }
+}
+
+TEST(ListingTest, AScanReadsALimitedNumberOfPartitions) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE wide leaderless partitions=20"), "OK");
+  TestClient client(cluster, 1, "wide");
+  const auto cursor = scan_cursor(kScannedPartitions);
+  EXPECT_EQ(client.ask("SCAN 0"), fmt::format("[\"{}\" []]", cursor));
+  EXPECT_EQ(client.ask(fmt::format("SCAN {}", cursor)), "[\"0\" []]");
 }
 
 TEST(ListingTest, ManyStepsCoverAllPartitionsAtEveryNode) {

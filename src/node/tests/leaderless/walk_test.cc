@@ -3,11 +3,12 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "kv/machine/test_log.h"
-#include "node/tests/test_cluster.h"
+#include "node/tests/test_client.h"
 
 namespace kvorum::node::walk_test {
 namespace {
@@ -172,17 +173,86 @@ TEST(Walk, OfLeaderlessRowsLeavesTurnsToOthers) {
   TestCluster cluster(3);
   cluster.wait_leader();
   fill(cluster, "1");
-  for (const auto* command : {"KEYS key*", "KV.DUMP", "DBSIZE"}) {
+  for (const auto* command : {"KEYS key*", "KV.DUMP"}) {
     const auto conn = cluster.connect(2);
     cluster.send(2, conn, {"SELECT", "1"});
     const auto before = cluster.turns();
     cluster.send(2, conn, words(command));
     ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(2, conn).size() == 2; }));
     EXPECT_GE(cluster.turns(), before + 2);
-    const auto& reply = cluster.replies(2, conn)[1];
-    EXPECT_TRUE(reply == std::to_string(kRows) || count_keys(reply) == kRows) << command;
+    EXPECT_EQ(count_keys(cluster.replies(2, conn)[1]), kRows) << command;
   }
 }
+
+TEST(Walk, ALeaderlessCountReadsOnlyPartitionsWithDeadlines) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  fill(cluster, "1");
+  TestClient client(cluster, 1);
+  const auto iterations_to_count = [&](int keys) {
+    const auto before = cluster.turns();
+    EXPECT_EQ(client.ask("DBSIZE"), std::to_string(keys));
+    return cluster.turns() - before;
+  };
+  ASSERT_EQ(client.ask("DEL key0"), "1");
+  EXPECT_LE(iterations_to_count(kRows - 1), 1U);
+  for (int i = 1; i <= 100; ++i) {
+    ASSERT_EQ(client.ask(fmt::format("SET key{} v PX {}", i, i <= 50 ? 1 : 1'000'000)), "OK");
+  }
+  EXPECT_GE(iterations_to_count(kRows - 51), 2U);
+}
+
+class LongLeaderlessReply : public testing::TestWithParam<std::string> {
+ protected:
+  static constexpr std::size_t kKeys = 1000;
+
+  void SetUp() override {
+    cluster_.wait_leader();
+    cluster_.run_for(3s);
+    ASSERT_EQ(cluster_.ask(1, "KV.KEYSPACE CREATE long leaderless partitions=8"), "OK");
+    client_.emplace(cluster_, 1, "long");
+    std::string pairs;
+    for (std::size_t i = 0; i < kKeys; ++i) {
+      pairs += fmt::format(" key{:x<2000} v", i);
+    }
+    ASSERT_EQ(client_->ask("KV.AT all MSET" + pairs), "OK");
+    replies_before_ = client_->count();
+    elements_before_ = cluster_.node(1).connections->told;
+    client_->send("KV.RECEIPT KV.AT " + GetParam() + " KEYS *");
+  }
+  bool has_replied() const { return client_->count() > replies_before_; }
+
+  TestCluster cluster_{3};
+  std::optional<TestClient> client_;
+  std::size_t replies_before_ = 0;
+  std::size_t elements_before_ = 0;
+};
+
+TEST_P(LongLeaderlessReply, IsWrittenInPieces) {
+  auto& connections = *cluster_.node(1).connections;
+  std::size_t most = 0;
+  std::size_t before = elements_before_;
+  ASSERT_TRUE(cluster_.run_until([&] {
+    most = std::max(most, connections.told - std::exchange(before, connections.told));
+    return has_replied();
+  }));
+  EXPECT_EQ(count_keys(client_->last()), kKeys);
+  EXPECT_LT(most, kKeys * 3 / 4);
+  EXPECT_EQ(client_->ask("PING"), "PONG");
+}
+
+TEST_P(LongLeaderlessReply, IsCompletedAfterItsTimeoutAndAfterADrop) {
+  auto& node = cluster_.node(1);
+  ASSERT_TRUE(cluster_.run_until([&] { return node.connections->told > elements_before_; }));
+  node.connections->full.insert(client_->conn());
+  cluster_.run_for(30s);
+  ASSERT_FALSE(has_replied());
+  ASSERT_EQ(cluster_.ask(1, "KV.KEYSPACE DROP long"), "OK");
+  ASSERT_TRUE(cluster_.run_until([&] { return has_replied(); }));
+  EXPECT_EQ(count_keys(client_->last()), kKeys);
+}
+
+INSTANTIATE_TEST_SUITE_P(Levels, LongLeaderlessReply, testing::Values("one", "quorum"));
 
 }  // namespace
 }  // namespace kvorum::node::walk_test
