@@ -43,8 +43,10 @@ check::Answer judged(const check::History& history, check::ModelKind model) {
 
 TEST(Produced, EventualIsWeakerThanSequential) {
   int violations = 0;
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-    const auto run = sim::run(calm(seed, 1));
+  for (std::uint64_t seed = 1; violations == 0 && seed <= 100; ++seed) {
+    auto options = calm(seed, 1);
+    options.free_clients = 48;  // only one in six uses `fast`
+    const auto run = sim::run(options);
     ASSERT_EQ(run.failure, sim::Failure::kNone) << run.why;  // so the replicas are equal at the end
     violations +=
         judged(of(run, "fast"), check::ModelKind::kSequential) == check::Answer::kViolation;
