@@ -216,7 +216,7 @@ void Replica::fault_answered(const FaultAnswer& answer, Now now) {
 void Replica::step(DiskDone done, Now now) {
   runtime_.set_now(now);
   if (const auto* written = std::get_if<WriteDone>(&done)) {
-    disk_.queue().on_written(written->ticket);
+    disk_.on_written(*written);
     partitions_.ready().each(
         [&](Partition& partition) { partition.persisted(written->ticket, now); });
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());

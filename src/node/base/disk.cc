@@ -108,10 +108,11 @@ void Disk::write_pending(std::vector<DiskDone>& done) {
       return;
     }
   }
-  done.push_back(
-      WriteDone{pending_.back().ticket, is_timed ? std::optional(clock_() - began) : std::nullopt});
+  const auto sync_time = is_timed ? std::optional(clock_() - began) : std::nullopt;
+  const auto space = store_.space();
+  done.push_back(WriteDone{pending_.back().ticket, sync_time, space.missing});
   pending_.clear();
-  tell_space(store_.space(), done);
+  tell_space(space, done);
 }
 
 void Disk::tell_space(const store::Space& space, std::vector<DiskDone>& done) {

@@ -86,6 +86,12 @@ store::Batch DiskBudget::take_probe() {
   return {{store::PutRecord{"disk-probe", "1"}}, true};
 }
 
+// Workers at other nodes can use up the reserve between two retries.
+void DiskBudget::on_written(const WriteDone& written) {
+  queue_.on_written(written.ticket);
+  known_.missing = std::max(known_.missing, written.missing_space);
+}
+
 void DiskBudget::on_space(const store::Space& space) {
   if (space.low != known_.low) {
     runtime_.log(

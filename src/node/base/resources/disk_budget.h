@@ -29,6 +29,7 @@ class DiskBudget {
   bool needs_probe() const { return needs_probe_; }
   store::Batch take_probe();
 
+  void on_written(const WriteDone& written);
   void on_space(const store::Space& space);
   bool is_low() const { return known_.low; }
   // If not, it accepts every command.

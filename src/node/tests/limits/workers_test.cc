@@ -103,6 +103,19 @@ TEST_P(WorkersAt, NoJobIsHandedOutUntilThereIsRoom) {
   EXPECT_FALSE(is_paused());
 }
 
+struct WorkersOnDisk : PlacementFixture {};
+
+TEST_F(WorkersOnDisk, PauseWithTheWriteThatNearlyUsesUpTheReserve) {
+  start(1, [](Options& options) { options.main.partitions = 1; });
+  TestClient worker(*cluster, 1, "main");
+  ASSERT_EQ(worker.ask("RPUSH jobs a b"), "2");
+  auto& node = *cluster->node(1).node;
+  node.step(DiskSpace{{true, 8 * kLimit, kLimit, 0}}, cluster->now());
+  ASSERT_EQ(worker.ask("BLPOP jobs 0.01"), R"(["jobs" "a"])");
+  node.step(WriteDone{.missing_space = kLimit / 10 * 3 / 4}, cluster->now());
+  EXPECT_EQ(worker.ask("BLPOP jobs 0.01"), "nil");
+}
+
 TEST_P(WorkersAt, TheEndOfTheReserveIsForTheConnectionThatHoldsAJob) {
   auto worker = client();
   auto scheduler = client();
