@@ -113,6 +113,10 @@ void Core::note_read(const Row& row, bool causal, WallMs now, Token& token) {
   }
   impl_->partitions.note_read(row, causal, now, token);
 }
+void Core::note_own_writes(Token& token) const {
+  token.seen.add({impl_->self.id, impl_->self.clock.counter()});
+  token.stamp = std::max(token.stamp, clock());
+}
 void Core::step(Message message, Now now) {
   Impl& all = impl_->at(now);
   if (message.to == all.self.id.node && message.from != message.to) {

@@ -366,6 +366,7 @@ class Core {
   bool has_unstored_writes(Instant begun_by) const;
   // A session has read such a row; in a causal partition it has seen its causes as well.
   void note_read(const Row& row, bool causal, WallMs now, Token& token);
+  void note_own_writes(Token& token) const;  // all that this node has stamped so far
   HybridTime clock() const;  // no stamp that it has seen is later, but for those of wrong clocks
   TimeRange time() const;    // as of the last input
   void step(Message message, Now now);

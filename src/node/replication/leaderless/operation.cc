@@ -75,9 +75,12 @@ bool LeaderlessOperation::reply_at_once(Session& session, const Command& command
 }
 
 bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
-  if (ahead.kind != kKind || terms_.in_session ||
+  if (ahead.kind != kKind ||
       static_cast<const LeaderlessOperation&>(ahead).large_read_ != nullptr) {
     return false;
+  }
+  if (terms_.in_session) {
+    return static_cast<const LeaderlessOperation&>(ahead).is_stamped_ && is_own_session_write();
   }
   const auto& open = session.leaderless.open;
   if (!writes() && (deps_.leaderless.core().writes_wait() || session.started >= kMaxStartedReads ||
@@ -88,6 +91,11 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
   const bool reads_first = writes() && mixed_ == nullptr && counts(session).read_before_write() > 0;
   return !open.has_any(ordered_keys(),
                        {.is_read = writes(), .is_remote = true, .reads_first = !reads_first});
+}
+
+bool LeaderlessOperation::is_own_session_write() const {
+  return terms_.in_session && writes() && keys_.size() == 1 && !terms_.merges &&
+         !terms_.has_blocks && !seen_ && deps_.leaderless.core().coordinates(terms_.partition);
 }
 
 std::size_t LeaderlessOperation::value_bytes(const Keyspace& keyspace,
@@ -170,6 +178,8 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   if (terms_.has_blocks) {
     id_ = requests.begin(session.id, keyspace, blocks_->blocks(), writes(), counts(session), now,
                          counts_of);
+  } else if (is_own_session_write()) {
+    begin_own_session_write(session, command, now);
   } else {
     id_ = requests.begin(session.id, keyspace, command, counts(session), seen_, now, counts_of);
   }
@@ -186,6 +196,22 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
     saved_command.swap(bare);  // `command` points into the old one
   }
   return {};
+}
+
+// The session's token lacks the open writes ahead of this one until they reply.
+void LeaderlessOperation::begin_own_session_write(const Session& session, const Command& command,
+                                                  Now now) {
+  const auto& core = deps_.leaderless.core();
+  auto token = session.leaderless.token;
+  if (session.started > 1) {
+    core.note_own_writes(token);
+  }
+  auto own = counts(session);
+  own.since = &token;
+  const auto before = core.last_counter(terms_.partition);
+  id_ = deps_.leaderless.requests().begin(session.id, *deps_.keyspaces.of(session), command, own,
+                                          seen_, now, {});
+  is_stamped_ = core.last_counter(terms_.partition) != before;
 }
 
 void LeaderlessOperation::raise_to_current_policies(const Session& session,

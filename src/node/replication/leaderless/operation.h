@@ -69,7 +69,7 @@ class LeaderlessOperation final : public DataRequest {
   // so a read sees the writes ahead of it, and a write only has to wait for open reads. A request
   // that another node coordinates, or that waits for a timestamp, could be overtaken. Writes that
   // read first keep their order only among themselves. A request in a session keeps its order with
-  // all keys, and its token is known only when all ahead are done.
+  // all keys, and its token is known only when all ahead are done, or are stamped by this node.
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override {
@@ -107,10 +107,13 @@ class LeaderlessOperation final : public DataRequest {
   std::size_t value_bytes(const Keyspace& keyspace, const Command& command) const;
   bool is_large_read_done(Session& session);
   Result<void> begin(Session& session, const Command& command);
+  void begin_own_session_write(const Session& session, const Command& command, Now now);
   OpenKeys::Keys ordered_keys() const {
     return terms_.in_session ? OpenKeys::Keys(&OpenKeys::kAllKeys, 1)
                              : OpenKeys::Keys(keys_.data(), keys_.size());
   }
+  // A write in a session that gets its timestamp here, and reads nothing for the session.
+  bool is_own_session_write() const;
   bool writes() const { return access == Access::kWrite; }
   // Whether it has started, and needs no replica.
   bool is_local() const { return blocks_ != nullptr && blocks_->blocks().empty(); }
@@ -137,7 +140,8 @@ class LeaderlessOperation final : public DataRequest {
   std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
   std::uint32_t handshakes_ = deps_.leaderless.handshakes();        // when it arrived
   bool syncs_ = false;                                              // when it started
-  OpenKeys::Use use_;                                               // the same
+  bool is_stamped_ = false;  // the same, for is_own_session_write()
+  OpenKeys::Use use_;        // the same
   boost::container::small_vector<std::uint64_t, 1> keys_;
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;

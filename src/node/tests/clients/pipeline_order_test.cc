@@ -161,6 +161,28 @@ TEST_F(PipelineOrder, LeaderlessCommandsThatShareAKeyKeepTheirOrder) {
       ElementsAre("nil", "OK", "OK", R"([nil "1"])", "1"));
 }
 
+TEST_F(PipelineOrder, TheWritesOfASessionShareASyncAndKeepTheirOrder) {
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=causal durability=fsync"),
+            "OK");
+  cluster->run_for(2s);
+  auto writer = at(1, "talk");
+  ASSERT_EQ(writer.ask("SET first 0"), "OK");
+  const auto syncs = [this] {
+    const auto info = cluster->ask(1, "INFO stats");
+    const ByteView field = "disk_syncs:";
+    return std::stoll(info.substr(info.find(field) + field.size()));
+  };
+  std::vector<std::string> lines;
+  for (int i = 1; i <= 50; ++i) {
+    lines.push_back(fmt::format("SET k{} {}", i % 10, i));
+  }
+  const auto before = syncs();
+  EXPECT_THAT(writer.packet(lines), testing::Each("OK"));
+  EXPECT_LE(syncs() - before, 3);
+  cluster->run_for(1s);
+  EXPECT_THAT(at(2, "talk").packet({"GET k0", "GET k1"}), ElementsAre(R"("50")", R"("41")"));
+}
+
 TEST_F(PipelineOrder, NoLeaderlessWriteOvertakesAReadInASession) {
   const auto origin = create_single("conflict=lww");
   for (const auto& [level, round_trips] : {std::pair("quorum", 1), std::pair("session", 2)}) {
