@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <future>
+#include <iterator>
 #include <utility>
 
 #include "base/checksum.h"
@@ -19,7 +21,7 @@ constexpr Duration kTargetReplyTimeout = 60s;
 constexpr std::size_t kBatchRequests = 1024;
 constexpr std::size_t kBatchBytes = std::size_t{256} << 10;
 constexpr std::size_t kBatchesInFlight = 4;
-constexpr std::uint32_t kSlotRanges = 16;  // each has a connection, beside the first one
+constexpr std::uint32_t kSlotRanges = 16;  // each has a connection
 // Larger replies fill a link from one connection, and would take the node's memory from many.
 constexpr std::uint64_t kMaxSpreadReplyBytes = 1024;
 
@@ -134,16 +136,35 @@ void Target::begin_key(ByteView key, std::uint64_t reply_bytes) {
   if (++keys_ <= kBatchRequests || reply_bytes > kMaxSpreadReplyBytes) {
     return;
   }
-  while (may_spread_ && pipelines_.size() <= kSlotRanges) {
-    may_spread_ = status_ && add_pipeline();
+  if (may_spread_ && pipelines_.size() == 1) {
+    may_spread_ = status_ && add_pipelines();
   }
   if (may_spread_) {
-    current_ = 1 + partition_at(PartitionId(0), kSlotRanges, slot_of(key)).value();
+    current_ = partition_at(PartitionId(0), kSlotRanges, slot_of(key)).value();
   }
 }
 
-// False if the node refuses, for example at its limit of clients.
-bool Target::add_pipeline() {
+// Opens them in parallel, because each takes several round trips. Keeps none if the node refuses
+// one, for example at its limit of clients.
+bool Target::add_pipelines() {
+  std::vector<std::future<std::optional<client::Connection>>> opening;
+  for (auto range = pipelines_.size(); range < kSlotRanges; ++range) {
+    opening.push_back(std::async(std::launch::async, [this] { return connect_again(); }));
+  }
+  std::vector<Pipeline> added;
+  for (auto& one : opening) {
+    auto connection = one.get();
+    if (!connection) {
+      return false;
+    }
+    added.push_back({std::move(*connection)});
+  }
+  std::ranges::move(added, std::back_inserter(pipelines_));
+  return true;
+}
+
+// With the database and the levels of the first connection.
+std::optional<client::Connection> Target::connect_again() const {
   auto connection = connect_for_current_reads(endpoint());
   const auto accepts = [&connection](std::initializer_list<ByteView> request) {
     const auto reply = round_trip(*connection, request);
@@ -151,10 +172,9 @@ bool Target::add_pipeline() {
   };
   if (!connection || (database_ != 0 && !accepts({"SELECT", std::to_string(database_)})) ||
       (writes_at_quorum_ && !accepts({"KV.LEVEL", "write", "quorum"}))) {
-    return false;
+    return std::nullopt;
   }
-  pipelines_.push_back({std::move(*connection)});
-  return true;
+  return std::move(*connection);
 }
 
 void Target::send(Arguments request, OnReply on_reply) {

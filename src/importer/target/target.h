@@ -70,7 +70,8 @@ class Target {
 
   explicit Target(client::Connection connection) { pipelines_.push_back({std::move(connection)}); }
   const client::Endpoint& endpoint() const { return pipelines_.front().connection.endpoint(); }
-  bool add_pipeline();
+  bool add_pipelines();
+  std::optional<client::Connection> connect_again() const;
   void enqueue(Arguments request, OnReply on_reply, bool repeatable);
   void choose_write_level();
   void flush();

@@ -1,8 +1,12 @@
 """kvorum import spreads many keys over several connections."""
 # Test group: processes
 
+import contextlib
 import re
 import resource
+import socket
+import socketserver
+import threading
 import unittest
 
 from harness import Cluster, run
@@ -20,6 +24,75 @@ def many_keys():
                     for i in range(KEYS))
 
 
+class Proxy(socketserver.ThreadingTCPServer):
+    """Records the requests of each connection. `admit` gets its number, and may refuse it."""
+
+    request_queue_size = 32
+
+    def __init__(self, port, admit):
+        super().__init__(("127.0.0.1", 0), None)
+        self.port, self.admit = port, admit
+        self.requests = {}
+        self.open = set()
+        self.open_at_last_key = None
+
+    def process_request(self, request, client_address):
+        self.requests[request] = bytearray()
+        super().process_request(request, client_address)
+
+    def finish_request(self, request, client_address):
+        if not self.admit(list(self.requests).index(request)):
+            return
+        self.open.add(request)
+        with socket.create_connection(("127.0.0.1", self.port)) as node:
+            replies = threading.Thread(target=self.pump, args=(node, request))
+            replies.start()
+            self.pump(request, node)
+            self.open.remove(request)
+            replies.join()
+
+    def pump(self, source, sink):
+        seen = self.requests.get(source, bytearray())
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                seen += data
+                if self.open_at_last_key is None and f"k{KEYS - 1}".encode() in seen:
+                    self.open_at_last_key = len(self.open)
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_WR)
+
+
+class ThroughProxy(ImportTest):
+    def import_through(self, admit):
+        self.file.write_bytes(rdb_file(many_keys()))
+        with Proxy(self.cluster.port(2), admit) as proxy:
+            threading.Thread(target=proxy.serve_forever).start()
+            try:
+                run("import", "-p", proxy.server_address[1], self.file)
+            finally:
+                proxy.shutdown()
+        self.assertEqual(self.kvorum.ask("DBSIZE"), KEYS)
+        return proxy
+
+    def test_connections_are_opened_in_parallel(self):
+        all_arrived = threading.Barrier(15, timeout=8)
+
+        def admit(number):
+            with contextlib.suppress(threading.BrokenBarrierError):
+                if number > 0:
+                    all_arrived.wait()
+            return True
+        self.import_through(admit)
+        self.assertFalse(all_arrived.broken)
+
+    def test_no_connection_is_left_idle_for_a_proxy_to_close(self):
+        requests = self.import_through(lambda number: True).requests.values()
+        self.assertEqual([bool(re.search(rb"k11\d{3}", one)) for one in requests], [True] * 16)
+
+    def test_a_refusal_frees_the_other_connections(self):
+        self.assertEqual(self.import_through(lambda number: number < 5).open_at_last_key, 1)
+
+
 class Connections(ImportTest):
     def connections_during(self, code, text, *args):
         def received():
@@ -34,8 +107,8 @@ class Connections(ImportTest):
         few = self.connections_during(0, "no differences", "--verify")
         self.assertLess(few, 4)
         self.file.write_bytes(rdb_file(many_keys() + b"\xfe\1" + key("other")))
-        self.assertEqual(self.connections_during(0, "Imported 12,001 keys", "--replace"), few + 16)
-        self.assertEqual(self.connections_during(0, "no differences", "--verify-only"), few + 16)
+        self.assertEqual(self.connections_during(0, "Imported 12,001 keys", "--replace"), few + 15)
+        self.assertEqual(self.connections_during(0, "no differences", "--verify-only"), few + 15)
         self.kvorum.ask("SET", "k11999", "changed")
         self.expect(1, "key k11999: the value differs", self.file, "--verify-only")
 
