@@ -420,9 +420,10 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& 
 
 void Dispatcher::admit_intercepted(Session& session, Command& command, RequestPtr request,
                                    Pending& pending) {
+  constexpr std::size_t kMaxJoinedBytes = std::size_t{16} << 10;  // every node has to store it
   // The lanes of the Cluster port keep no order between partitions.
   const bool may_join =
-      request->kind == Request::Kind::kPublish &&
+      request->kind == Request::Kind::kPublish && request_bytes(command) <= kMaxJoinedBytes &&
       (session.door != Door::kCluster || !deps_.cluster_port.slots().is_sharded());
   if (const auto log =
           may_join ? deps_.pubsub.choose_log(session, static_cast<PublishRequest&>(*request))
@@ -432,7 +433,8 @@ void Dispatcher::admit_intercepted(Session& session, Command& command, RequestPt
     terms.partition = *log;
     // A limit on writes must not refuse it.
     if (auto write = deps_.router.route_here(session, command, terms)) {
-      return submit(session, command, std::move(*write), pending);
+      request = std::move(*write);
+      request->level_class.reset();  // it is still no data command
     }
   }
   pending.request = std::move(request);

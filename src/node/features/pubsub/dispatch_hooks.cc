@@ -58,12 +58,18 @@ const SubscribeForm* subscribe_form(ByteView command) {
 
 bool is_subscribing(const SubscribeForm* form) { return form != nullptr && form->subscribes; }
 
+bool is_joined_message(const Pending& pending) {
+  return pending.request->kind == Request::Kind::kOrderedWrite && !pending.request->level_class;
+}
+
 // The partition of the last requests in the queue, if one of them waits for its leader anyway.
 std::optional<PartitionId> awaited_log(const Session& session) {
+  // Messages alone must not keep a steady publisher in the log after the write ahead has ended.
+  const bool skips_messages = !session.queue.empty() && is_joined_message(session.queue.front());
   std::optional<PartitionId> partition;
   for (auto ahead = session.queue.rbegin(); ahead != session.queue.rend(); ++ahead) {
     const auto& request = *ahead->request;
-    if (ahead->is_passive()) {
+    if (ahead->is_passive() || (skips_messages && is_joined_message(*ahead))) {
       continue;
     }
     const bool is_write = request.kind == Request::Kind::kOrderedWrite;
@@ -210,7 +216,7 @@ std::optional<PartitionId> PubSubHooks::choose_log(Session& session, PublishRequ
   const auto partition = awaited_log(session);
   const auto* const replica = partition ? deps_.requests.partitions.find(*partition) : nullptr;
   // The connection's next message could overtake one that the leader of a placed partition relays.
-  if (replica == nullptr || RelayedLogs::covers(*replica)) {
+  if (replica == nullptr || RelayedLogs::covers(*replica) || !replica->raft().leader()) {
     return std::nullopt;
   }
   auto& previous = session.pubsub.published_in;

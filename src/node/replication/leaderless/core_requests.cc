@@ -243,6 +243,9 @@ void CoreRequests::charge(std::uint64_t id, ClientAccount& account) {
     }
   }
   request.charge = {account, MemoryKind::kRequests, bytes};
+  if (request.remote && !request.write && request.results.front().ended == dynamo::Ended::kDone) {
+    remote_read_bytes_ = std::max(bytes, remote_read_bytes_ - remote_read_bytes_ / 16);
+  }
 }
 
 void CoreRequests::forget(std::uint64_t id) { requests_.erase(id); }

@@ -102,6 +102,8 @@ class CoreRequests {
   // Charges the results of a request that is done.
   void charge(std::uint64_t id, ClientAccount& account);
   void forget(std::uint64_t id);
+  // The size to expect of a remote read's values. It rises at once, and falls slowly.
+  std::size_t remote_read_bytes() const { return remote_read_bytes_; }
 
   // Takes the core's results, and appends the requests that they complete to `done`.
   void collect(std::vector<dynamo::Result>& results,
@@ -126,6 +128,7 @@ class CoreRequests {
   const std::unique_ptr<dynamo::Core>& core_;
   Slots<Progress> requests_;
   ClockOffset clock_offset_;
+  std::size_t remote_read_bytes_ = std::size_t{8} << 10;
   // Tickets of further keys are above all requests' numbers, which are the tickets of first ones.
   static constexpr std::uint64_t kPart = std::uint64_t{1} << 63;
   struct Part {

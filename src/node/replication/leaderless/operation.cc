@@ -23,6 +23,8 @@ namespace {
 constexpr std::size_t kLargeReadBytes = std::size_t{64} << 10;
 // Per connection, because each may hold almost kLargeReadBytes until it replies.
 constexpr std::size_t kMaxStartedReads = 1024;
+// Per connection, of its remote requests or their answers. They time out in a slow link's queue.
+constexpr std::size_t kMaxRemoteBytes = std::size_t{256} << 10;
 constexpr std::size_t kSmallRecordBytes = 512;  // on average
 
 // Without its arguments: what the answer to a request that is with the core needs of it.
@@ -75,7 +77,7 @@ bool LeaderlessOperation::reply_at_once(Session& session, const Command& command
 }
 
 bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
-  if (ahead.kind != kKind ||
+  if (ahead.kind != kKind || session.owed > kMaxRemoteBytes ||
       static_cast<const LeaderlessOperation&>(ahead).large_read_ != nullptr) {
     return false;
   }
@@ -122,7 +124,14 @@ Result<void> LeaderlessOperation::start(Session& session, const Command& command
   const auto bytes =
       writes() || terms_.has_blocks ? 0 : value_bytes(*deps_.keyspaces.of(session), command);
   if (bytes < kLargeReadBytes) {
-    return begin(session, command);
+    const auto write_bytes = writes() ? request_bytes(command) : 0;  // begin() may free the command
+    auto begun = begin(session, command);
+    if (use_.is_remote) {
+      auto& owed = session.queue[session.started - 1].owed;
+      owed = writes() ? write_bytes : deps_.leaderless.requests().remote_read_bytes();
+      session.owed += owed;
+    }
+    return begun;
   }
   large_read_ = std::make_unique<LargeRead>(LargeRead{bytes});
   if (saved_command.empty()) {

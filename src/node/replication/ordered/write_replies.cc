@@ -96,17 +96,19 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
     return session->raise_bound(applied.partition, applied.at.index());
   }
   auto& receipt = session->receipt;
-  write.begin_receipt(receipt);
-  receipt.path = Path::kLog;
-  receipt.partition = applied.partition;
-  receipt.index = applied.at.index();
-  receipt.position = applied.at.position();
-  receipt.version = applied.version;
-  receipt.term = applied.term;
-  receipt.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
-  receipt.durable = deps_.runtime.options().durable;
-  receipt.client = applied.client.value();
-  receipt.seq = applied.seq;
+  if (write.level_class) [[likely]] {  // a plain PUBLISH leaves the last receipt as it is
+    write.begin_receipt(receipt);
+    receipt.path = Path::kLog;
+    receipt.partition = applied.partition;
+    receipt.index = applied.at.index();
+    receipt.position = applied.at.position();
+    receipt.version = applied.version;
+    receipt.term = applied.term;
+    receipt.replicas = static_cast<std::uint8_t>(voters / 2 + 1);
+    receipt.durable = deps_.runtime.options().durable;
+    receipt.client = applied.client.value();
+    receipt.seq = applied.seq;
+  }
   session->see(applied.partition, applied.at.index());
   write.on_replied(long_reply.size());
   if (!long_reply.empty()) {

@@ -108,6 +108,47 @@ TEST_F(PipelineOrder, APublishBehindWeakReadsNeedsNoQuorum) {
               ElementsAre("1", "nil", "0"));
 }
 
+TEST_F(PipelineOrder, APublishLeavesTheLastReceiptAsItIs) {
+  for (const auto* line : {"SET b 1", "GET b"}) {
+    const auto replies =
+        at(2).packet({fmt::format("KV.RECEIPT {}", line), "PUBLISH news 1", "KV.RECEIPT"});
+    EXPECT_THAT(replies.front(), testing::EndsWith(replies.back() + "]"));
+  }
+}
+
+TEST_F(PipelineOrder, APublishNeedsNoQuorumWhileThereIsNoLeader) {
+  auto writer = at(2);
+  cluster->isolate(2);
+  cluster->run_for(3s);
+  EXPECT_THAT(writer.packet({"GET b", "PUBLISH news 1", "SET b 1", "PUBLISH news 2"}),
+              ElementsAre(StartsWith("-"), "0", StartsWith("-"), "0"));
+}
+
+TEST_F(PipelineOrder, ASteadyPublisherLeavesTheLogAfterItsWrite) {
+  delay_all();
+  auto writer = at(leader(1));
+  const auto publish = [&] {
+    for (int i = 0; i < 50; ++i) {
+      writer.send("PUBLISH news m");
+      cluster->run_for(20ms);
+    }
+    return group(1, 1)->last_index().value();
+  };
+  writer.send("SET b 1");
+  const auto last_index = publish();
+  EXPECT_LE(publish(), last_index + 2);  // the leader also adds entries of its own
+}
+
+TEST_F(PipelineOrder, ALongMessageStaysOutOfTheLog) {
+  auto writer = at(2);
+  for (const auto& [bytes, entries] : {std::pair(10'000U, 1U), std::pair(20'000U, 0U)}) {
+    const auto before = group(2, 1)->last_index().value();
+    EXPECT_THAT(writer.packet({"GET b", "PUBLISH news " + std::string(bytes, 'm')}),
+                ElementsAre("nil", "0"));
+    EXPECT_EQ(group(2, 1)->last_index().value() - before, entries) << bytes;
+  }
+}
+
 TEST_F(PipelineOrder, EachConfirmedSubscriptionGetsMessagesAndTheLastMakesCountsExact) {
   auto earlier = at(1);
   earlier.packet({"SUBSCRIBE a", "SUBSCRIBE b", "SUBSCRIBE c"});
@@ -203,9 +244,25 @@ TEST_F(PipelineOrder, AConnectionHasALimitedNumberOfRemoteReads) {
       lines.push_back(fmt::format("GET k{}", lines.size()));
     }
     auto reader = at(origin, "single");
+    reader.packet(lines);  // the node learns that the values are small
     const auto began = cluster->now().mono;
     EXPECT_THAT(reader.packet(lines), testing::Each("nil"));
     EXPECT_EQ((cluster->now().mono - began) / 100ms, round_trips) << reads;
+  }
+}
+
+TEST_F(PipelineOrder, AConnectionHasALimitedNumberOfBytesOnTheirWay) {
+  auto sender = at(create_single("conflict=lww"), "single");
+  const auto round_trips = [&](const std::vector<std::string>& lines) {
+    const auto began = cluster->now().mono;
+    EXPECT_THAT(sender.packet(lines), testing::Each(testing::Not(StartsWith("-"))));
+    return (cluster->now().mono - began) / 100ms;
+  };
+  for (const auto& [bytes, expected] : {std::pair(100'000U, 1), std::pair(200'000U, 2)}) {
+    const std::string value(bytes, 'v');
+    EXPECT_EQ(round_trips({"SET a " + value, "SET b " + value, "SET c " + value}), expected);
+    sender.ask("GET a");
+    EXPECT_EQ(round_trips({"GET a", "GET b", "GET c"}), expected);
   }
 }
 
