@@ -82,7 +82,8 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
     return false;
   }
   if (terms_.in_session) {
-    return static_cast<const LeaderlessOperation&>(ahead).is_stamped_ && is_own_session_write();
+    return static_cast<const LeaderlessOperation&>(ahead).may_be_followed_ &&
+           is_own_session_write();
   }
   const auto& open = session.leaderless.open;
   if (!writes() && (deps_.leaderless.core().writes_wait() || session.started >= kMaxStartedReads ||
@@ -207,7 +208,8 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   return {};
 }
 
-// The session's token lacks the open writes ahead of this one until they reply.
+// The session's token lacks the open writes ahead of this one until they reply. No read reports the
+// loss of a write that still waits for another replica (unconfirmed.h), so it cannot be a cause.
 void LeaderlessOperation::begin_own_session_write(const Session& session, const Command& command,
                                                   Now now) {
   const auto& core = deps_.leaderless.core();
@@ -218,9 +220,11 @@ void LeaderlessOperation::begin_own_session_write(const Session& session, const 
   auto own = counts(session);
   own.since = &token;
   const auto before = core.last_counter(terms_.partition);
-  id_ = deps_.leaderless.requests().begin(session.id, *deps_.keyspaces.of(session), command, own,
-                                          seen_, now, {});
-  is_stamped_ = core.last_counter(terms_.partition) != before;
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  id_ = deps_.leaderless.requests().begin(session.id, keyspace, command, own, seen_, now, {});
+  const bool needs_others = own.w > 1 || own.share != Share::kCount || keyspace.current_w() > 1;
+  may_be_followed_ =
+      core.last_counter(terms_.partition) != before && !(keyspace.causal && needs_others);
 }
 
 void LeaderlessOperation::raise_to_current_policies(const Session& session,

@@ -140,8 +140,8 @@ class LeaderlessOperation final : public DataRequest {
   std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
   std::uint32_t handshakes_ = deps_.leaderless.handshakes();        // when it arrived
   bool syncs_ = false;                                              // when it started
-  bool is_stamped_ = false;  // the same, for is_own_session_write()
-  OpenKeys::Use use_;        // the same
+  bool may_be_followed_ = false;  // the same, by another is_own_session_write()
+  OpenKeys::Use use_;             // the same
   boost::container::small_vector<std::uint64_t, 1> keys_;
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;

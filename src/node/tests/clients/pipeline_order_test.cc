@@ -224,6 +224,33 @@ TEST_F(PipelineOrder, TheWritesOfASessionShareASyncAndKeepTheirOrder) {
   EXPECT_THAT(at(2, "talk").packet({"GET k0", "GET k1"}), ElementsAre(R"("50")", R"("41")"));
 }
 
+TEST_F(PipelineOrder, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=causal n=2 partitions=16"),
+            "OK");
+  cluster->run_for(2s);
+  auto writer = at(1, "talk");
+  std::map<std::string, std::string> key_at;
+  for (int i = 0; i < kKeys; ++i) {
+    key_at[writer.ask(fmt::format("KV.SEARCH k{}", i))] = fmt::format("k{}", i);
+  }
+  const auto cause = key_at.at("[[1] [2]]");
+  const auto effect = key_at.at("[[1] [3]]");
+  ASSERT_THAT(writer.packet({"SET " + cause + " old", "SET " + effect + " old"}),
+              testing::Each("OK"));
+  cluster->run_for(1s);
+  delay(1, 2, 60s);
+  cluster->node(1).disk_held = true;
+  writer.send("KV.AT quorum SET " + cause + " new");
+  writer.send("KV.AT quorum SET " + effect + " new");
+  cluster->run_for(50ms);
+  cluster->crash(1);
+  cluster->delays.clear();
+  cluster->node(1).disk_held = false;
+  cluster->start(1);
+  cluster->run_for(3s);
+  EXPECT_THAT(at(3, "talk").packet({"GET " + effect, "GET " + cause}), testing::Each(R"("old")"));
+}
+
 TEST_F(PipelineOrder, NoLeaderlessWriteOvertakesAReadInASession) {
   const auto origin = create_single("conflict=lww");
   for (const auto& [level, round_trips] : {std::pair("quorum", 1), std::pair("session", 2)}) {
