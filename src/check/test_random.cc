@@ -8,7 +8,7 @@
 namespace kvorum::check {
 namespace {
 
-using State = std::optional<std::string>;
+using KeyValue = std::optional<std::string>;
 
 // Plays a careless store: it mostly answers from the present, at times from the past.
 class Player {
@@ -40,7 +40,7 @@ class Player {
   }
 
  private:
-  std::vector<State>& states(const std::string& key) {
+  std::vector<KeyValue>& states(const std::string& key) {
     auto& all = states_[key];
     if (all.empty()) {
       all.emplace_back();
@@ -48,7 +48,7 @@ class Player {
     return all;
   }
 
-  State look(const std::string& key) {
+  KeyValue look(const std::string& key) {
     const auto& all = states(key);
     return prng_.chance(2, 3) ? all.back() : all[prng_.below(all.size())];
   }
@@ -102,7 +102,7 @@ class Player {
     }
   }
 
-  void end(HistoryRecord& record, const State& now) {
+  void end(HistoryRecord& record, const KeyValue& now) {
     const bool unknown = prng_.chance(options_.unknown_percent, 100);
     record.ended = unknown ? Ended::kUnknown : Ended::kOk;
     if (!unknown || prng_.chance(1, 2)) {
@@ -113,7 +113,7 @@ class Player {
   Prng& prng_;
   const RandomHistory& options_;
   History history_;
-  std::map<std::string, std::vector<State>> states_;
+  std::map<std::string, std::vector<KeyValue>> states_;
 };
 
 }  // namespace

@@ -16,7 +16,7 @@
 namespace kvorum::check {
 namespace {
 
-using State = std::optional<std::string>;
+using KeyValue = std::optional<std::string>;
 using Mask = std::uint32_t;
 
 // The operations that happened, in session order; `after[i]`: those that its session puts before i.
@@ -26,14 +26,16 @@ struct World {
   std::vector<Mask> earlier;
 
   std::size_t size() const { return ops.size(); }
-  State text(Text value) const { return value == kAbsent ? State() : State(history->texts[value]); }
+  KeyValue text(Text value) const {
+    return value == kAbsent ? KeyValue() : KeyValue(history->texts[value]);
+  }
   bool writes(std::size_t i) const { return ops[i].may_write(); }
   // A cas of unknown outcome is only here if it succeeded.
   bool observes(std::size_t i) const {
     return ops[i].observes() || (ops[i].op == HistoryOp::kCas && ops[i].ended == Ended::kUnknown);
   }
 
-  State effect(std::size_t i, const State& now) const {
+  KeyValue effect(std::size_t i, const KeyValue& now) const {
     const auto& op = ops[i];
     switch (op.op) {
       case HistoryOp::kPut:
@@ -53,7 +55,7 @@ struct World {
     return now;
   }
 
-  bool fits(std::size_t i, const State& now) const {
+  bool fits(std::size_t i, const KeyValue& now) const {
     const auto& op = ops[i];
     switch (op.op) {
       case HistoryOp::kGet:
@@ -133,11 +135,13 @@ bool any_order(Mask members, const std::vector<Mask>& before, std::vector<std::s
   return false;
 }
 
-State initial(const World& world, Text key) { return world.text(world.history->initial_of(key)); }
+KeyValue initial(const World& world, Text key) {
+  return world.text(world.history->initial_of(key));
+}
 
 // Whether the operations of `asked` fit when the order is played through.
 bool plays(const World& world, const std::vector<std::size_t>& order, Mask asked) {
-  std::map<Text, State> states;
+  std::map<Text, KeyValue> states;
   for (const auto i : order) {
     const auto key = world.ops[i].key;
     auto& now = states.try_emplace(key, initial(world, key)).first->second;
@@ -198,8 +202,8 @@ bool causal_for_each(const World& world, const std::vector<Mask>& past, bool who
 }
 
 // What the visible writes make of the key, in arbitration's order.
-State folded(const World& world, const std::vector<std::size_t>& arbitration, Mask visible,
-             Text key) {
+KeyValue folded(const World& world, const std::vector<std::size_t>& arbitration, Mask visible,
+                Text key) {
   auto now = initial(world, key);
   for (const auto w : arbitration) {
     if ((visible >> w & 1) != 0 && world.ops[w].key == key && world.writes(w)) {
