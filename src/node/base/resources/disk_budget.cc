@@ -112,11 +112,12 @@ bool DiskBudget::accepts(const Command& command) const {
   return !is_restricted_ || (!queue_.is_stalled() && frees_space(command));
 }
 
-// Another program can take the whole reserve at once, so its last part reaches much further.
+// A checkpoint, a flush or another program can take a tenth at once. For jobs that are already
+// running, the reserve is therefore half of the needed space.
 bool DiskBudget::has_used(unsigned percent) const {
   return known_.low &&
-         (percent < kWholeReserve ? reserve_used(known_.needed, known_.missing) >= percent
-                                  : known_.missing >= known_.needed / 2);
+         (percent <= kPausingReserve ? reserve_used(known_.needed, known_.missing) >= percent
+                                     : known_.missing >= known_.needed / 2 * percent / 100);
 }
 
 bool DiskBudget::take(const ReserveClaim& claim) {

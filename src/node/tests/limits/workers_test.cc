@@ -114,6 +114,8 @@ TEST_F(WorkersOnDisk, PauseWithTheWriteThatNearlyUsesUpTheReserve) {
   ASSERT_EQ(worker.ask("BLPOP jobs 0.01"), R"(["jobs" "a"])");
   node.step(WriteDone{.missing_space = kLimit / 10 * 3 / 4}, cluster->now());
   EXPECT_EQ(worker.ask("BLPOP jobs 0.01"), "nil");
+  node.step(WriteDone{.missing_space = kLimit / 4}, cluster->now());  // a checkpoint
+  EXPECT_EQ(worker.ask("SET result 1"), "OK");
 }
 
 TEST_P(WorkersAt, TheEndOfTheReserveIsForTheConnectionThatHoldsAJob) {
