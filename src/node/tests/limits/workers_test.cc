@@ -123,7 +123,9 @@ TEST_P(WorkersAt, TheEndOfTheReserveIsForTheConnectionThatHoldsAJob) {
   auto scheduler = client();
   ASSERT_EQ(worker.ask("BLPOP jobs 1"), R"(["jobs" "a"])");
   ASSERT_EQ(scheduler.ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1");
-  EXPECT_THAT(fill(client(), "ZADD {} 1 job"), testing::AllOf(testing::Gt(14), testing::Lt(20)));
+  const int tenths = GetParam() == "disk" ? 5 : 1;
+  EXPECT_THAT(fill(client(), "ZADD {} 1 job"),
+              testing::AllOf(testing::Gt(14 * tenths), testing::Lt(20 * tenths)));
   EXPECT_EQ(worker.ask("ZADD retry 1 a"), "1");
   EXPECT_EQ(scheduler.ask("LPUSH other a"), "1");
   EXPECT_THAT(scheduler.ask("LPUSH new job"), is_refused());
