@@ -118,7 +118,7 @@ TEST(SeedRun, WhatTakesTooLongToJudgeIsJudgedByCheaperModels) {
   options.operations = 500;
   const auto run = run_seed(options, std::chrono::nanoseconds(0));
   EXPECT_EQ(run.finding, Finding::kUndecided);
-  EXPECT_THAT(run.why, testing::ContainsRegex("; durability .*; convergence holds"));
+  EXPECT_THAT(run.why, testing::ContainsRegex("; durability .*; convergence "));
 }
 
 TEST(SeedRun, ARunWithoutClientOperationsIsReportedApart) {

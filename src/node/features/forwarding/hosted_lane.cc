@@ -17,6 +17,8 @@ namespace {
 
 // With so many bytes of requests in progress, a lane starts no further one.
 constexpr std::size_t kMaxHostedRequestBytes = std::size_t{4} << 20;
+// No request or transaction is that long.
+constexpr std::size_t kMaxRecordBytes = 2 * kMaxValueBytes;
 // A buffer up to this size is reused.
 constexpr std::size_t kKeptBufferBytes = std::size_t{8} << 10;
 
@@ -72,7 +74,12 @@ void HostedLane::admit_calls() {
     const auto context = reader.take(head.context_bytes);
     const auto command = reader.take(head.command_bytes);
     if (!reader.ok()) {
-      incomplete_bytes = sizeof head + head.context_bytes + head.command_bytes;
+      const auto announced = sizeof head + head.context_bytes + head.command_bytes;
+      if (announced > kMaxRecordBytes) {
+        cut();
+      } else {
+        incomplete_bytes = announced;
+      }
       break;
     }
     const auto record_bytes = rest.size() - reader.rest().size();
