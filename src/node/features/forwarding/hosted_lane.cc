@@ -17,8 +17,8 @@ namespace {
 
 // With so many bytes of requests in progress, a lane starts no further one.
 constexpr std::size_t kMaxHostedRequestBytes = std::size_t{4} << 20;
-// No request or transaction is that long.
-constexpr std::size_t kMaxRecordBytes = 2 * kMaxValueBytes;
+// The most that is allocated before it arrives, whatever length a call announces.
+constexpr std::size_t kMaxReservedBytes = 2 * kMaxValueBytes;
 // A buffer up to this size is reused.
 constexpr std::size_t kKeptBufferBytes = std::size_t{8} << 10;
 
@@ -74,12 +74,7 @@ void HostedLane::admit_calls() {
     const auto context = reader.take(head.context_bytes);
     const auto command = reader.take(head.command_bytes);
     if (!reader.ok()) {
-      const auto announced = sizeof head + head.context_bytes + head.command_bytes;
-      if (announced > kMaxRecordBytes) {
-        cut();
-      } else {
-        incomplete_bytes = announced;
-      }
+      incomplete_bytes = sizeof head + head.context_bytes + head.command_bytes;
       break;
     }
     const auto record_bytes = rest.size() - reader.rest().size();
@@ -108,7 +103,8 @@ void HostedLane::admit_calls() {
 }
 
 bool HostedLane::make_room(std::size_t record_bytes) {
-  const auto needed = record_bytes + kChunkBytes;  // the last piece may bring further calls
+  // The last piece may bring further calls.
+  const auto needed = std::min(record_bytes + kChunkBytes, kMaxReservedBytes);
   if (record_bytes <= kChunkBytes || needed <= input_.capacity()) {
     return true;
   }
