@@ -18,7 +18,7 @@ LIBRARY = ("#!lua name=bench\nredis.register_function{function_name='get', flags
 NOT_MEASURED = {
     "Valkey 9.1 lacks them":
         "delex digest increx xackdel xcfgset xdelex xidmprecord xnack kv.cas kv.conflicts "
-        "kv.digest kv.dump kv.feed kv.get kv.once kv.readable kv.search kv.where",
+        "kv.digest kv.dump kv.feed kv.get kv.once kv.range kv.readable kv.search kv.where",
     "they manage code, not data": "function script",
     "only the first request of a batch would find data": "flushall flushdb",
 }

@@ -64,6 +64,7 @@ inline constexpr Case kCases[] = {
     {"sort sort_ro", "list ALPHA", kLinear},
     {"scan", "0"},
     {"keys", "none*", kLinear},
+    {"kv.range", "PREFIX none", kLinear},
     {"randomkey dbsize kv.digest"},
     {"kv.dump", "", kLinear},
 

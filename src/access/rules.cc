@@ -330,6 +330,9 @@ class RuleReader {
       commands = memory_usage();
     } else {
       commands = catalog_.named(name);
+      if (commands && same_word(name, "scan")) {  // both reveal the names of all keys
+        *commands |= catalog_.named("kv.range").value_or(Commands());
+      }
     }
     if (!commands &&
         (name.find_first_of(kBlanks) != ByteView::npos ||

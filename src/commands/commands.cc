@@ -13,6 +13,7 @@
 #include "commands/command_table.h"
 #include "commands/instead.h"
 #include "commands/radius_store.h"
+#include "commands/range_arguments.h"
 #include "commands/script_arguments.h"
 #include "commands/subcommands.h"
 #include "kv/base/number.h"
@@ -363,6 +364,8 @@ Result<void> decode(const CommandSpec& spec, Args args, Command& command) {
       return decode_flush(args);
     case Decode::kScan:
       return decode_scan(args, command);
+    case Decode::kRange:
+      return decode_range(args, command);
     case Decode::kScript:
       return decode_script(args, command);
     case Decode::kFunction:

@@ -424,7 +424,7 @@ class Core {
   void each(PartitionId partition,
             const std::function<bool(ByteView key, const Row& row)>& visit) const;
   const Table* table(PartitionId partition) const;  // null: not here
-  Table* table(PartitionId partition);              // for Table::take_unput() alone
+  Table* table(PartitionId partition);              // for take_unput() and the key index
   const std::deque<Loss>& ledger() const;
   std::size_t partitions() const;  // including those of which this node has no replica
   Stats stats() const;

@@ -98,6 +98,7 @@ enum class Op : std::uint8_t {
   // text of the kUnknown error that it returns if there is none.
   kOnceReply = 113,
   kFeedInfo = 131,  // args [INFO]; an array with a map for the partition's feed, if any
+  kRange = 132,  // args prefix start [before]; flag kStartsAfter; number2 = count. Answers a page
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE
@@ -136,7 +137,8 @@ constexpr bool is_readable_version(std::uint32_t version) {
 // of kFirstUnknownFlag and moves that up; it may be logged only from a new cluster version on.
 enum CommandFlag : std::int32_t {
   kIfAbsent = 1 << 0,
-  kUncounted = 1 << 0,  // pub/sub calls: the reply is stored, so it must not depend on the node
+  kUncounted = 1 << 0,    // pub/sub calls: the reply is stored, so it must not depend on the node
+  kStartsAfter = 1 << 0,  // kRange: its start is exclusive
   kIfPresent = 1 << 1,
   kMarksUse = 1 << 1,  // kCacheScript without a text: a cached script was used
   kReturnOld = 1 << 2,

@@ -21,6 +21,13 @@ std::optional<Slot> slot_of_pattern(ByteView pattern) {
   return std::nullopt;
 }
 
+std::optional<Slot> slot_of_prefix(ByteView prefix) {
+  const auto open = prefix.find('{');
+  const auto close = prefix.find('}', open);
+  return close != ByteView::npos && close > open + 1 ? std::optional(slot_of(prefix))
+                                                     : std::nullopt;
+}
+
 Command count_keys_in(Slot slot) {
   return {.op = Op::kDbSize, .number = slot.value() + 1, .args = {}};
 }
@@ -46,6 +53,9 @@ std::size_t max_listed_keys(const Command& command) {
 std::optional<Slot> slot_filter_of(const Command& command) {
   if (const auto slot = queried_slot(command)) {
     return slot;
+  }
+  if (command.op == Op::kRange && !command.args.empty()) {
+    return slot_of_prefix(command.args[0]);
   }
   const bool has_pattern =
       (command.op == Op::kKeys || command.op == Op::kScan) && !command.args.empty();

@@ -162,6 +162,7 @@ void Replica::sweep() {
   runtime_.pacer().end_interval(now);
   leaderless_.replica.set_move_slowdown(runtime_.pacer().worst_slowdown());
   scans_.begin_round();
+  query_.indexer.tick();
   if (forwarding_.hosted.is_stopping()) {
     ordered_.leadership.transfer_all();  // a transfer can fail, and a balancer can return a group
   }

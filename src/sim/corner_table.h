@@ -450,6 +450,10 @@ inline constexpr Corner kCommonCorners[] = {
     {"feeds",
      "feeds=1 feed_kb=16 checkpoint_ms=50 log_keep_kb=1 crash_ms=400 fault_for_ms=100 "
      "request_timeout_ms=1000 faults_end_ms=6000"},
+    // Indexes are dropped at once, and rebuilt slowly, while keys come and go.
+    {"ranges",
+     "range_clients=12 index_idle_ms=1 index_slice_keys=1 checkpoint_ms=50 log_keep_kb=1 "
+     "crash_ms=1000 fault_for_ms=100 request_timeout_ms=1000 faults_end_ms=6000"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "

@@ -92,6 +92,7 @@ constexpr Template kCommands[] = {
     {"sort_ro", "sorting"},
     {"scan", "scan [ TYPE ( STRING | ZSET | STREAM | NONE ) ]", 10},
     {"keys", "glob", 10},
+    {"kv.range", "[ PREFIX key ] [ ( FROM | AFTER ) key ] [ BEFORE key ] [ COUNT count ]", 10},
     {"randomkey dbsize kv.digest kv.dump", "", 5},
     {"flushdb flushall", "[ ASYNC | SYNC ]", 1},
 

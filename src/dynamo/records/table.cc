@@ -337,6 +337,10 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
   }
   if (row.context.empty() && row.siblings.empty()) {
     if (place.known) {
+      if (index_ != nullptr) {
+        index_->remove(key);
+        count_index();
+      }
       last_ = {};
       slots.erase(at);
       update_occupied(leaf_of(place.hash));
@@ -380,6 +384,10 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
   update_occupied(leaf_of(place.hash));
   add_memory((slots.capacity() - room) * sizeof(Slot));
   last_.known = true;
+  if (index_ != nullptr) [[unlikely]] {
+    index_->add(key);
+    count_index();
+  }
 }
 
 // Visits slots from the hash `next` on, and deducts the work from `slice`. `visit` returns the

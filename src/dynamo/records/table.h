@@ -21,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "base/keys/key_index.h"
 #include "dynamo/records/version.h"
 #include "model/expiring.h"
 
@@ -181,6 +182,15 @@ class Table {
                      const std::function<void(ByteView key, const Row& row)>& visit) const;
   // The first range of the last level from this one on that has rows, or kLastLevelRanges.
   std::uint32_t next_occupied(std::uint32_t number) const;
+  // Visits about `count` keys from that range on, tombstones included, and advances its number.
+  // Returns true at the end.
+  bool each_key(std::uint64_t& number, std::size_t count, const KeyIndex::Visit& visit) const;
+
+  // A cache of those keys, so reads may create and change it.
+  KeyIndex& index() const;
+  bool has_index() const { return index_ != nullptr; }
+  // Updates memory_bytes() after a change of the index, and frees an empty one.
+  void count_index();
 
  private:
   // The first lap of the clock may start anywhere, and the third evicts what the second unmarked.
@@ -252,6 +262,8 @@ class Table {
   Bytes packed_;                        // scratch: the row that put() is about
   std::vector<std::uint64_t> changed_;  // hashes; who has the mark still
   std::vector<std::string> erased_;
+  mutable std::unique_ptr<KeyIndex> index_;
+  std::size_t index_bytes_ = 0;  // as counted in memory_bytes_
   std::uint64_t digest_ = 0;
   std::size_t rows_ = 0;
   std::size_t tombstones_ = 0;

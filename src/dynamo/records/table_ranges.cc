@@ -96,6 +96,32 @@ std::uint32_t Table::next_occupied(std::uint32_t number) const {
   return kLastLevelRanges;
 }
 
+bool Table::each_key(std::uint64_t& number, std::size_t count, const KeyIndex::Visit& visit) const {
+  auto next = next_occupied(static_cast<std::uint32_t>(number));
+  for (std::size_t seen = 0; next < kLastLevelRanges && seen < count;
+       next = next_occupied(next + 1)) {
+    seen += leaves_[next].slots.size();
+    each_versions({kDepth, next}, [&visit](ByteView key) { return visit(key), false; }, {});
+  }
+  number = next;
+  return next == kLastLevelRanges;
+}
+
+KeyIndex& Table::index() const {
+  if (index_ == nullptr) {
+    index_ = std::make_unique<KeyIndex>();
+  }
+  return *index_;
+}
+
+void Table::count_index() {
+  const auto bytes = index().memory_bytes();
+  add_memory(bytes - std::exchange(index_bytes_, bytes));
+  if (index_->empty()) {
+    index_.reset();
+  }
+}
+
 void Table::each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const {
   const auto& slots = leaves_[leaf_of(hash)].slots;
   for (auto at = lower_bound(slots, hash); at < slots.size() && slots[at].hash == hash; ++at) {

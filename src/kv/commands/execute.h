@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/keys/key_range.h"
 #include "base/time.h"
 #include "kv/base/number.h"
 #include "kv/commands/lookups.h"
@@ -133,6 +134,10 @@ void read_sorted_keys(const Command& command, const ReadStep& step);
 void read_key_count(const Command& command, const ReadStep& step);
 void read_keys(const Command& command, const ReadStep& step);
 void read_scan(const Command& command, const ReadStep& step);
+// KV.RANGE. Its reply depends only on the live keys, whether or not they are indexed.
+void read_range(const Command& command, const ReadStep& step);
+// The same page, if it takes no pass over the table.
+std::optional<KeyPage> indexed_page(const Table& table, const KeyRange& range, std::size_t count);
 // A SCAN that looks at COUNT keys, even beyond kScanRows.
 void read_full_page(const Command& command, const ReadStep& step);
 void read_dump(const Command& command, const ReadStep& step);

@@ -185,6 +185,7 @@ constexpr std::size_t kMany = SIZE_MAX;
       return {1, 1};
     case Op::kSet:
       return {2, 4};
+    case Op::kRange:
     case Op::kExecRead:
       return {2, 3};
     case Op::kCatalogScript:
@@ -339,6 +340,9 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     }
     case Op::kMGet:
       return total_value_bytes(command, table);
+    case Op::kRange:
+      return reach == Reach::kWork ? nominal_size(table)
+                                   : std::min(table.memory_bytes(), 2 * KeyPage::kMaxBytes);
     case Op::kKeys:
     case Op::kScan:
     case Op::kDump:
@@ -424,6 +428,8 @@ void read_rest(const Command& command, const ReadStep& step) {
       return read_keys(command, step);
     case Op::kScan:
       return read_scan(command, step);
+    case Op::kRange:
+      return read_range(command, step);
     case Op::kDbSize:
       return read_key_count(command, step);
     case Op::kRandomKey:

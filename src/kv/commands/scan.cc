@@ -9,10 +9,13 @@
 #include "kv/commands/memory_limit.h"
 #include "kv/storage/packed.h"
 #include "model/keyspaces/partitions.h"
+#include "model/range_command.h"
 #include "model/slot_filter.h"
 
 namespace kvorum::kv {
 namespace {
+
+constexpr std::size_t kSliceBytes = std::size_t{1} << 20;
 
 // The positions in the table at which a command can find keys.
 struct ScanRange {
@@ -66,6 +69,10 @@ void keep_matching(ByteView pattern, std::vector<const Row*>& rows) {
   }
 }
 
+bool has_scanned_type(const Command& scan, const Row& row) {
+  return scan.flags == 0 || static_cast<unsigned>(row.type()) + 1 == scan.flags;
+}
+
 bool reserve_keys(const Table& table, const std::vector<const Row*>& rows) {
   std::size_t bytes = 0;
   for (const auto* row : rows) {
@@ -106,8 +113,7 @@ void read_sorted_keys(const Command& command, const ReadStep& step) {
   const bool scans = command.op == Op::kScan;
   if (scans) {
     std::erase_if(rows, [&command](const Row* row) {
-      return command.number != 0 ||
-             (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
+      return command.number != 0 || !has_scanned_type(command, *row);
     });
   }
   if (counts_exact_size(step.table) && !reserve_keys(step.table, rows)) {
@@ -129,10 +135,10 @@ struct Slice {
   std::vector<const Row*> rows;
   std::uint64_t next = 0;
   std::size_t seen = 0;
+  std::size_t bytes = 0;  // of the rows seen
 };
 
 Slice next_rows(const Command& command, const Table& table) {
-  constexpr std::size_t kBytes = std::size_t{1} << 20;
   constexpr std::size_t kMinBatchBuckets = 16;
   constexpr std::size_t kMaxBatchBuckets = 256;
   constexpr std::size_t kMaxRowsPerBucket = 4;  // on average; a full table has 1.6
@@ -144,7 +150,7 @@ Slice next_rows(const Command& command, const Table& table) {
   slice.rows.reserve(std::min(count, table.size()));
   std::size_t bytes = 0;
   bool is_near_limit = false;
-  while (position < range.end && slice.rows.size() < count && bytes < kBytes) {
+  while (position < range.end && slice.rows.size() < count && bytes < kSliceBytes) {
     const auto before = slice.rows.size();
     const auto from = position;
     const auto buckets =
@@ -158,7 +164,7 @@ Slice next_rows(const Command& command, const Table& table) {
       added += slice.rows[i]->key().size() +
                (command.op == Op::kDump ? table.value_bytes(*slice.rows[i]) : 0);
     }
-    if (is_batch && (bytes + added >= kBytes || slice.rows.size() >= count)) {
+    if (is_batch && (bytes + added >= kSliceBytes || slice.rows.size() >= count)) {
       is_near_limit = true;  // the slice ends with the very bucket that reaches it
       slice.rows.resize(before);
       position = from;
@@ -167,12 +173,83 @@ Slice next_rows(const Command& command, const Table& table) {
     }
   }
   slice.seen = slice.rows.size();
+  slice.bytes = bytes;
   std::erase_if(slice.rows, [&command](const Row* row) {
-    return row->gone() ||
-           (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
+    return row->gone() || !has_scanned_type(command, *row);
   });
   slice.next = position < range.end ? position : 0;
   return slice;
+}
+
+// Examines rows until COUNT of them match, up to the limits of one slice.
+Slice next_matches(const Command& scan, const Table& table) {
+  const Glob glob(scan.args.empty() ? "*" : scan.args[0]);
+  const auto wanted = std::clamp<std::int64_t>(scan.number2, 1, kScanRows);
+  Slice found;
+  auto rest = scan;
+  rest.number2 = wanted;
+  do {
+    const auto slice = next_rows(rest, table);
+    for (const auto* row : slice.rows) {
+      work::charge_element(row->key().size());
+      if (glob.matches(row->key())) {
+        found.rows.push_back(row);
+      }
+    }
+    found.next = slice.next;
+    found.seen += slice.seen;
+    found.bytes += slice.bytes;
+    rest.number = static_cast<std::int64_t>(slice.next);
+    rest.number2 = std::min(wanted - std::ssize(found.rows),
+                            kScanRows - static_cast<std::int64_t>(found.seen));
+  } while (found.next != 0 && rest.number2 > 0 && found.bytes < kSliceBytes);
+  return found;
+}
+
+// All matches at once, at the table's first cursor.
+std::optional<Slice> indexed_matches(const Command& scan, const Table& table) {
+  const auto& rows = table.rows();
+  const auto prefix =
+      rows.is_first(static_cast<std::uint64_t>(scan.number)) && !slot_filter_of(scan)
+          ? listed_prefix(scan)
+          : Bytes();
+  const auto keys = prefix.empty() ? std::nullopt : rows.index().scan(prefix, table.size());
+  if (!keys) {
+    return std::nullopt;
+  }
+  Slice found;
+  for (const auto& key : *keys) {
+    work::charge(work::kLookupNs);
+    if (const auto* row = table.find(key); row != nullptr && has_scanned_type(scan, *row)) {
+      found.rows.push_back(row);
+    }
+  }
+  keep_matching(scan.args[0], found.rows);
+  return found;
+}
+
+// Passes over the rows of the table, or of the slot that the range's hash tag names.
+KeyPage collect_page(const Table& table, KeyRange range, std::size_t count) {
+  const auto slot = slot_of_prefix(range.prefix);
+  const auto end = slot ? first_cursor(slot->next()) : Rows::kEnd;
+  KeyPage page;
+  std::size_t bytes = 0;
+  const KeyIndex::Visit add = [&](ByteView key) {
+    work::charge_element(key.size());
+    if (range.contains(key)) {
+      bytes += page.keys.emplace_back(key).size();
+    }
+    if (page.keys.size() > 2 * count || bytes > KeyPage::kMaxBytes) {
+      bytes = 0;
+      page.cut(count);
+      page.cursor ? range.end_with(*page.cursor) : void();
+    }
+  };
+  for (auto position = slot ? first_cursor(*slot) : 0; position < end;) {
+    table.rows().each_key(position, slot ? 1 : kScanRows, add);
+  }
+  page.cut(count);
+  return page;
 }
 
 void reply_cursor(std::uint64_t next, ReplyWriter& reply) {
@@ -185,13 +262,37 @@ void reply_cursor(std::uint64_t next, ReplyWriter& reply) {
 }  // namespace
 
 void read_scan(const Command& command, const ReadStep& step) {
-  auto slice = next_rows(command, step.table);
-  if (!command.args.empty()) {
-    keep_matching(command.args[0], slice.rows);
-  }
+  auto indexed = indexed_matches(command, step.table);
+  const auto slice = indexed ? std::move(*indexed) : next_matches(command, step.table);
   if (reserve_keys(step.table, slice.rows)) {
     reply_cursor(slice.next, step.reply);
     reply_keys(slice.rows, step.reply);
+  }
+}
+
+std::optional<KeyPage> indexed_page(const Table& table, const KeyRange& range, std::size_t count) {
+  if (const auto slot = slot_of_prefix(range.prefix)) {
+    if (const auto keys = table.rows().live_in(*slot); keys <= KeyIndex::kMaxScanKeys) {
+      return keys == 0 ? KeyPage() : collect_page(table, range, count);
+    }
+  }
+  return table.rows().index().page(range, count);
+}
+
+void read_range(const Command& command, const ReadStep& step) {
+  const auto range = key_range_of(command);
+  auto page = indexed_page(step.table, range, page_keys_of(command));
+  if (!page) {
+    step.table.rows().index().request(range);
+    page = collect_page(step.table, range, page_keys_of(command));
+  }
+  std::size_t bytes = 0;
+  for (const auto& key : page->keys) {
+    work::charge_element(key.size());
+    bytes += key.size() + kReplyElementBytes;
+  }
+  if (reserve_memory(step.table, {.output = bytes})) {
+    reply_page(*page, step.reply);
   }
 }
 

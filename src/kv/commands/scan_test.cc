@@ -138,6 +138,21 @@ TEST_F(ScanTest, MatchFiltersTheAnswerNotTheWalk) {
   EXPECT_TRUE(scan_all(machine_, 10, {"none"}).empty());
 }
 
+TEST_F(ScanTest, MatchFillsItsCountFromSoManyRows) {
+  for (std::uint64_t i = 0; i < 3 * kScanRows; ++i) {
+    log_.apply(set(key_of(i)));
+  }
+  const auto filled = scan(machine_, 0, 10, {"*77"}).keys.size();  // one key in 100
+  EXPECT_GE(filled, 10U);
+  EXPECT_LE(filled, 12U);
+  int steps = 1;
+  for (auto page = scan(machine_, 0, 10, {"*x"}); page.cursor != 0; ++steps) {
+    page = scan(machine_, page.cursor, 10, {"*x"});
+  }
+  EXPECT_GE(steps, 3);
+  EXPECT_LE(steps, 4);
+}
+
 // Between calls rows come and go, tables grow and shrink, batches are taken, and the walk goes on
 // in another machine that was loaded from disk. What is there from first to last call must be
 // returned.

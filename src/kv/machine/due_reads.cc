@@ -10,7 +10,7 @@ namespace {
 bool may_read_any_key(const Command& command) {
   const auto op = command.op;
   return op == Op::kKeys || op == Op::kScan || op == Op::kDbSize || op == Op::kRandomKey ||
-         op == Op::kDump || finds_keys(command);
+         op == Op::kRange || op == Op::kDump || finds_keys(command);
 }
 
 bool is_due_by(const Table& table, const Row& row, WallMs now) {

@@ -137,6 +137,8 @@ class Machine {
   // packs slot (14 bits) and the upper 48 bits of the key's hash; rows that share both come in one
   // answer. kDump is the same with whole rows: [key, value, version, deadline ms or -1].
   //
+  // With a glob or a type, a step examines up to kScanRows rows until `count` of them match.
+  //
   // Tells of the row that kGet found.
   RowRead read(const Command& command, const ReadContext& context, ReplyWriter& reply) const;
   // As read() of a plain GET, whose key has been hashed already.

@@ -95,6 +95,7 @@ Rows::~Rows() {
 Rows::Rows(Rows&& other) noexcept
     : pages_(std::move(other.pages_)),
       groups_(std::move(other.groups_)),
+      index_(std::move(other.index_)),
       live_(std::exchange(other.live_, 0)),
       cold_(std::exchange(other.cold_, 0)),
       memory_bytes_(std::exchange(other.memory_bytes_, 0)),
@@ -105,6 +106,7 @@ Rows::Rows(Rows&& other) noexcept
 Rows& Rows::operator=(Rows&& other) noexcept {
   std::swap(pages_, other.pages_);
   std::swap(groups_, other.groups_);
+  std::swap(index_, other.index_);
   std::swap(live_, other.live_);
   std::swap(cold_, other.cold_);
   std::swap(memory_bytes_, other.memory_bytes_);
@@ -145,7 +147,7 @@ Row* Rows::detach(Slot slot, Link link) {
   Row* row = std::exchange(*link, (*link)->next_);
   ++epoch_;
   --table(slot).rows;
-  remove_live(slot);
+  remove_live(slot, row->key());
   return row;
 }
 
@@ -162,7 +164,7 @@ Rows::Link Rows::attach(const KeyRef& ref, Row* row) {
   *link = row;
   ++epoch_;
   ++in.rows;
-  add_live(ref.slot);
+  add_live(ref);
   return link;
 }
 
@@ -237,13 +239,14 @@ void Rows::unlink(Slot slot, Link link) {
   if (row->gone()) {
     --in.gone;
   } else {
-    remove_live(slot);
+    remove_live(slot, row->key());
     key_bytes_ -= row->key_size() + kColdRowBytes;
   }
   release(row);
 }
 
-void Rows::add_live(Slot slot) {
+void Rows::add_live(const KeyRef& ref) {
+  const auto slot = ref.slot;
   if (groups_ == nullptr) {
     groups_ = std::make_unique<SlotGroups>();
     memory_bytes_ += sizeof(SlotGroups);
@@ -252,15 +255,34 @@ void Rows::add_live(Slot slot) {
   group.occupied |= std::uint64_t{1} << slot.value() % kGroupSlots;
   ++group.live;
   ++live_;
+  if (index_ != nullptr) [[unlikely]] {
+    index_->add(ref.key);
+  }
 }
 
-void Rows::remove_live(Slot slot) {
+void Rows::remove_live(Slot slot, ByteView key) {
   auto& group = (*groups_)[slot.value() / kGroupSlots];
   if (live_in(slot) == 0) {
     group.occupied &= ~(std::uint64_t{1} << slot.value() % kGroupSlots);
   }
   --group.live;
   --live_;
+  if (index_ != nullptr) [[unlikely]] {
+    index_->remove(key);
+  }
+}
+
+KeyIndex& Rows::index() const {
+  if (index_ == nullptr) {
+    index_ = std::make_unique<KeyIndex>();
+  }
+  return *index_;
+}
+
+void Rows::release_empty_index() const {
+  if (index_ != nullptr && index_->empty()) {
+    index_.reset();
+  }
 }
 
 std::size_t Rows::next_occupied(std::size_t slot) const {
@@ -276,11 +298,11 @@ void Rows::count_gone(const KeyRef& ref, bool gone) {
   auto& in = table(ref.slot);
   if (gone) {
     ++in.gone;
-    remove_live(ref.slot);
+    remove_live(ref.slot, ref.key);
     key_bytes_ -= ref.key.size() + kColdRowBytes;
   } else {
     --in.gone;
-    add_live(ref.slot);
+    add_live(ref);
     key_bytes_ += ref.key.size() + kColdRowBytes;
   }
 }
@@ -397,6 +419,24 @@ void Rows::next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t 
   work::charge(work::kLookupNs * static_cast<std::int64_t>(size - before));
 }
 
+bool Rows::each_key(std::uint64_t& position, std::size_t count,
+                    const KeyIndex::Visit& visit) const {
+  constexpr std::size_t kBatchBuckets = 256;
+  std::vector<const Row*> rows;
+  for (std::size_t seen = 0; position < kEnd && seen < count; seen += rows.size()) {
+    rows.clear();
+    // The table may have shrunk, so that the position is inside a bucket.
+    seen == 0 ? next_bucket(position, rows)
+              : next_buckets(position, kEnd, std::min(kBatchBuckets, count - seen), rows);
+    for (const auto* row : rows) {
+      if (!row->gone()) {
+        visit(row->key());
+      }
+    }
+  }
+  return position >= kEnd;
+}
+
 const Row* Rows::random(std::uint64_t draw) const {
   if (live_ == 0) {
     return nullptr;
@@ -432,6 +472,7 @@ const Row* Rows::random(std::uint64_t draw) const {
 }
 
 bool Rows::free_slice(std::size_t count) {
+  index_.reset();
   for (std::size_t freed = 0; free_at_ < kSlotCount; ++free_at_) {
     auto* const page = pages_[free_at_ / kPageSlots].get();
     if (page == nullptr) {

@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/ids.h"
+#include "base/keys/key_index.h"
 #include "base/prefetch.h"
 #include "kv/base/type.h"
 #include "model/entry.h"
@@ -264,13 +265,27 @@ class Rows {
   // any order. Their cache misses overlap. `position` must come from one of these two functions.
   void next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
                     std::vector<const Row*>& out) const;
+  // Whether the position is the start of a slot, and no live row precedes it.
+  bool is_first(std::uint64_t position) const {
+    return hash_at(position) == 0 && next_occupied(0) >= position >> 48;
+  }
   // A live row; every row about as likely for a uniform draw. Null: none.
   const Row* random(std::uint64_t draw) const;
+
+  // Visits about `count` live keys from `position` on, and advances it. Returns true at the end.
+  bool each_key(std::uint64_t& position, std::size_t count, const KeyIndex::Visit& visit) const;
+
+  // A cache of the live keys, so reads may create and change it.
+  KeyIndex& index() const;
+  bool has_index() const { return index_ != nullptr; }
+  void release_empty_index() const;
 
   void count_gone(const KeyRef& ref, bool gone);  // keeps the number of live rows
   std::size_t live() const { return live_; }
   std::size_t live_in(Slot slot) const { return table(slot).live(); }
-  std::size_t memory_bytes() const { return memory_bytes_; }
+  std::size_t memory_bytes() const {
+    return memory_bytes_ + (index_ != nullptr ? index_->memory_bytes() : 0);
+  }
   // An estimate of the part that would remain if all values were evicted. Deleted keys do not
   // count: like changed values, they wait only for the next checkpoint.
   std::size_t key_bytes() const { return sizeof pages_ + key_bytes_; }
@@ -321,8 +336,8 @@ class Rows {
   void shrink(SlotTable& table);
   void unlink(Slot slot, Link link);
   // Call these after the slot's own counts have changed.
-  void add_live(Slot slot);
-  void remove_live(Slot slot);
+  void add_live(const KeyRef& ref);
+  void remove_live(Slot slot, ByteView key);
   // The first slot from this one on that has a live row, or kSlotCount.
   std::size_t next_occupied(std::size_t slot) const;
   Row* allocate(ByteView key, std::size_t value_size, Room room);
@@ -330,6 +345,7 @@ class Rows {
 
   std::array<std::unique_ptr<Page>, kSlotCount / kPageSlots> pages_;
   std::unique_ptr<SlotGroups> groups_;  // allocated with the first row
+  mutable std::unique_ptr<KeyIndex> index_;
   std::size_t live_ = 0;
   std::size_t cold_ = 0;
   std::size_t memory_bytes_ = 0;

@@ -15,6 +15,7 @@ enum class Combine : std::uint8_t {
   kHexSum,       // of digests
   kConcatenate,  // arrays
   kInKeyOrder,   // arrays with one element for each key
+  kPages,        // of KV.RANGE, up to their lowest cursor (node/base/session/range_read.h)
 };
 
 struct Partitioning {

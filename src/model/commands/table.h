@@ -37,6 +37,7 @@ enum class Decode : std::uint8_t {
   kExpire,      // key time [NX|XX|GT|LT]; preset_number = ms per unit
   kFlush,       // [ASYNC|SYNC]
   kScan,        // cursor [options]
+  kRange,       // [options]
   kScript,      // a word that says which command it is
   kFunction,    // the same
   kSearch,      // key [VECTORS]

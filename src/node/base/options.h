@@ -97,6 +97,10 @@ struct Options {
   std::size_t memory_budget = 0;
   // For the simulator: work that is so many times smaller than usual waits for WorkMemory.
   std::size_t work_memory_divisor = 1;
+  // Key indexes (base/keys/key_index.h): when an unused range is dropped, and how many keys one
+  // iteration of the event loop examines to build them.
+  Duration index_idle_timeout = std::chrono::minutes(10);
+  std::size_t index_slice_keys = 2048;
   // Keys cannot move to disk. At this size, the largest keyspace evicts or is refused. 0: none.
   std::size_t key_memory_limit = 0;
   std::size_t outbox_bytes = std::size_t{64}

@@ -67,7 +67,9 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kFlush) {
     authorizer_.audit(session, Handler::kData, args);
   }
-  if (version_.current() < kNewestVersion && version_.current() < cmd::spec_of(command).since) {
+  // Outside a transaction, KV.RANGE reaches older nodes as KEYS.
+  if (version_.current() < kNewestVersion && version_.current() < cmd::spec_of(command).since &&
+      (command.op != Op::kRange || session.transaction.is_open())) {
     return fail(ErrorCode::kRefused,
                 "this command is not available until all nodes run this version");
   }

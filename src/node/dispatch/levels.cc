@@ -10,6 +10,7 @@
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/levels/provided_level.h"
+#include "model/range_command.h"
 #include "model/transaction.h"
 #include "node/base/session/level_sources.h"
 #include "node/base/version.h"
@@ -47,17 +48,6 @@ Terms weakest_terms(const std::vector<Terms>& levels, const Terms& others) {
   terms.in_session = in_session;
   terms.causal = levels.front().causal;
   return terms;
-}
-
-// What all matches of a glob pattern begin with.
-Bytes literal_prefix(ByteView pattern) {
-  Bytes prefix;
-  for (std::size_t i = 0; i < pattern.size() && ByteView("*?[").find(pattern[i]) == ByteView::npos;
-       ++i) {
-    i += pattern[i] == '\\' && i + 1 < pattern.size() ? 1 : 0;
-    prefix += pattern[i];
-  }
-  return prefix;
 }
 
 }  // namespace
@@ -155,7 +145,7 @@ Result<void> Levels::choose(const Session& session, const Keyspace& keyspace,
 Result<void> Levels::choose_for_listing(const Session& session, const Keyspace& keyspace,
                                         const Command& scan, const std::optional<Level>& requested,
                                         Terms& terms) const {
-  const auto prefix = literal_prefix(scan.args.empty() ? ByteView() : scan.args[0]);
+  const auto prefix = listed_prefix(scan);
   Command read;  // of one key for each policy
   read.op = Op::kMGet;
   read.args.emplace_back(prefix);

@@ -76,7 +76,8 @@ bool needs_listing(const Keyspace& keyspace, const Command& command, const Terms
       terms.met.r > 1 || terms.in_session || share_in(terms) != Share::kCount;
   return is_listing(command.op) &&
          (command.op != Op::kScan || scan_ordinal(command) < keyspace.partitions) &&
-         (around.listing || (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
+         (around.listing || command.op == Op::kRange ||
+          (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
 }
 
 bool asks_for_own_replicas(const Wrappers& around) {
@@ -243,7 +244,7 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
   facts.extent = needs_no_replica        ? Extent::kThisNode
                  : covers_everything(op) ? Extent::kAllPartitions
                                          : facts.extent;
-  facts.on_cluster_port &= op != Op::kFeedInfo;  // any node describes the feeds of all partitions
+  facts.on_cluster_port &= op != Op::kFeedInfo && op != Op::kRange;  // any node covers all slots
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
     return deps_.port.own_partitions(session, command).map([&](std::vector<PartitionId>&& own) {
@@ -472,8 +473,9 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
     terms.partition = spread->slot ? keyspace.partition_of(*spread->slot) : terms.partition;
   }
   const bool all_databases = flushes_all_databases(command);
-  const bool everywhere = covers_everything(command.op) &&
-                          (keyspace.partitions > 1 || is_walk(command.op) || all_databases);
+  const bool everywhere =
+      covers_everything(command.op) &&
+      (keyspace.partitions > 1 || is_walk(command.op) || command.op == Op::kRange || all_databases);
   if (command.op == Op::kSearch) {
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }

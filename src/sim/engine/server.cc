@@ -64,6 +64,8 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.vote_again_after = std::chrono::milliseconds(from.vote_again_ms);
   options.memory_budget = static_cast<std::size_t>(from.memory_budget);
   options.work_memory_divisor = static_cast<std::size_t>(from.work_memory_divisor);
+  options.index_idle_timeout = std::chrono::milliseconds(from.index_idle_ms);
+  options.index_slice_keys = static_cast<std::size_t>(from.index_slice_keys);
   options.key_memory_limit = key_limit_of(from, self);
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
   options.write_window_bytes = static_cast<std::size_t>(from.write_window_kb) << 10;

@@ -77,7 +77,8 @@ bool is_pop(const Command& command) {
 std::size_t expected_reply_bytes(const Command& command, const kv::Machine& machine) {
   if (!is_transaction(command.op)) {
     const bool is_exact = !cmd::is_call(command.op) && command.op != Op::kKeys &&
-                          command.op != Op::kScan && command.op != Op::kDump;
+                          command.op != Op::kScan && command.op != Op::kRange &&
+                          command.op != Op::kDump;
     return is_exact || is_pop(command) ? machine.value_bytes(command) : 0;
   }
   std::size_t bytes = 0;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "base/keys/key_prefix.h"
 #include "model/calls.h"
-#include "node/features/advisor/key_prefix.h"
 
 namespace kvorum::node {
 

@@ -4,9 +4,9 @@
 
 #include <array>
 
+#include "base/keys/key_prefix.h"
 #include "commands/rights.h"
 #include "node/features/advisor/advice.h"
-#include "node/features/advisor/key_prefix.h"
 #include "node/features/advisor/observations.h"
 #include "node/features/advisor/sample_rate.h"
 #include "node/features/advisor/summary.h"

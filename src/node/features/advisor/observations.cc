@@ -4,8 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "base/keys/key_prefix.h"
 #include "node/base/resources/memory_plan.h"
-#include "node/features/advisor/key_prefix.h"
 
 namespace kvorum::node {
 namespace {

@@ -8,7 +8,9 @@
 #include "commands/arguments.h"
 #include "kv/base/kept_reply.h"
 #include "model/keys.h"
+#include "model/range_command.h"
 #include "node/base/session/combined_reply.h"
+#include "node/base/session/range_read.h"
 #include "node/base/session/transaction.h"
 
 namespace kvorum::node {
@@ -112,21 +114,34 @@ void Division::add_step(const Keyspace& keyspace, const Command& command,
 }
 
 std::vector<Division::Part> Division::repeat(std::span<const PartitionId> partitions,
-                                             const Command& command) {
+                                             const Command& command, bool has_ranges) {
   draw_ = static_cast<std::uint64_t>(command.number) >> 32;
   auto piece = command;
   piece.number = command.op == Op::kFlush ? 0 : command.number;  // FLUSHALL becomes FLUSHDB
+  if (cmd::spec_of(command).partitioning.combine == cmd::Combine::kPages) {
+    range_ = encoded(command);
+  }
+  const auto sent = range_.empty() || has_ranges ? encoded(piece) : encode_as_keys(command);
   auto& step = steps_.emplace_back(Step{command.op});
   std::vector<Part> parts;
   for (const auto id : only_.empty() ? partitions : std::span<const PartitionId>(only_)) {
     step.parts.push_back(static_cast<PartNumber>(parts.size()));
-    parts.push_back({id, encoded(piece)});
+    parts.push_back({id, sent});
   }
   return parts;
 }
 
 std::optional<Bytes> Division::merge(std::span<const ByteView> replies) const {
   Bytes out;
+  if (!range_.empty()) {
+    RangeRead read(decoded(range_), {});
+    if (!std::ranges::all_of(replies, [&read](ByteView part) { return read.add_reply(part); })) {
+      return std::nullopt;
+    }
+    kv::ReplyRecorder recorder(out);
+    reply_page(read.page, recorder);
+    return out;
+  }
   out.reserve(std::transform_reduce(replies.begin(), replies.end(), std::size_t{0}, std::plus(),
                                     std::ranges::size));
   if (!is_transaction_) {
@@ -171,7 +186,7 @@ bool Division::merge_step(const Step& step, std::span<const ByteView> replies, B
 }
 
 std::size_t Division::memory_bytes() const {
-  auto bytes = sizeof(Division) + only_.size() * sizeof(PartitionId) +
+  auto bytes = sizeof(Division) + range_.size() + only_.size() * sizeof(PartitionId) +
                numbers_.size() * kTreeNodeBytes<std::pair<PartitionId, PartNumber>>;
   for (const auto& step : steps_) {
     bytes += sizeof(Step) + (step.parts.capacity() + step.owners.capacity()) * sizeof(PartNumber);

@@ -29,8 +29,9 @@ class Division {
   std::vector<Part> divide_keys(const Keyspace& keyspace, const Command& command);
   // Makes repeat() skip all other partitions.
   void restrict_to(std::span<const PartitionId> only) { only_.assign(only.begin(), only.end()); }
-  // For a command that concerns all keys.
-  std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command);
+  // For a command that concerns all keys. `has_ranges`: all nodes know KV.RANGE.
+  std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command,
+                           bool has_ranges = true);
 
   // From the recorded reply of each part, none of them an error. Empty if one is malformed.
   std::optional<Bytes> merge(std::span<const ByteView> replies) const;
@@ -56,6 +57,7 @@ class Division {
   std::map<PartitionId, PartNumber> numbers_;
   bool is_transaction_ = false;
   std::uint64_t draw_ = 0;  // of RANDOMKEY
+  Bytes range_;             // the command, if its replies are pages
 };
 
 }  // namespace kvorum::node

@@ -8,6 +8,7 @@
 #include "model/calls.h"
 #include "model/keyspaces/partitions.h"
 #include "node/base/cluster/keyspace_change.h"
+#include "node/base/session/range_read.h"
 #include "node/replication/ordered/streamed_reply.h"
 
 namespace kvorum::node {
@@ -177,10 +178,10 @@ void ForwardedRequest::divide(const Session& session, const Command& command, Ch
   if (division_ == nullptr) {
     division_ = std::make_unique<Division>();
   }
-  auto parts =
-      form_ == Form::kByKeys
-          ? division_->divide_keys(keyspace, command)
-          : division_->repeat(covered_partitions(keyspaces.table(), keyspace, command), command);
+  auto parts = form_ == Form::kByKeys
+                   ? division_->divide_keys(keyspace, command)
+                   : division_->repeat(covered_partitions(keyspaces.table(), keyspace, command),
+                                       command, deps_.cluster.version.allows(kRangesSince));
   charge.add(division_->memory_bytes());
   calls_.resize(parts.size());
   for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -286,7 +287,7 @@ void ForwardedRequest::conclude(Session& session) {
   adopt_position(session);
   session.holds_job |= runs_script_ && first.result.took_due_job != 0;
   reply_ = first.body();
-  if (calls_.size() > 1) {
+  if (calls_.size() > 1 || op_ == Op::kRange) {
     merge();
   }
   if (probe != nullptr && kv::is_recorded_error(reply_)) {

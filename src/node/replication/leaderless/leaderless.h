@@ -97,6 +97,7 @@ class Leaderless final : public MemoryUser {
   // Whether it has issued counters that continue those of the previous run.
   bool has_continued_counters() const { return record_.in_order && core_->last_written(); }
   const dynamo::Core& core() const { return *core_; }
+  dynamo::Table* mutable_table(PartitionId id) { return core_->table(id); }  // for its key index
   CoreRequests& requests() { return requests_; }
   // That of group 0, for absolute times in commands.
   void set_clock_offset(ClockOffset offset) {

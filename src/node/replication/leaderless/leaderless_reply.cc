@@ -93,6 +93,7 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kType:
     case Op::kKeys:
     case Op::kScan:
+    case Op::kRange:
     case Op::kDbSize:
     case Op::kDump:
     case Op::kSearch:

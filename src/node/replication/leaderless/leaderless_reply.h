@@ -59,6 +59,7 @@ void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command
 std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
                              PartitionId partition, Command command, WallMs now,
                              ReplyWriter& reply);
+bool has_live_key(const dynamo::Table& table, ByteView key, WallMs now);
 // Which of the keyspace's partitions, from 0, the cursor of a SCAN names.
 std::uint32_t scan_ordinal(const Command& command);
 // The cursor at which that partition begins, and the highest one from which a SCAN finds the key.

@@ -10,6 +10,7 @@
 #include "kv/machine/machine.h"
 #include "model/keyspaces/partitions.h"
 #include "model/levels/receipt.h"
+#include "model/range_command.h"
 #include "node/replication/leaderless/leaderless_reply.h"
 #include "node/replication/leaderless/merge_replies.h"
 #include "node/replication/leaderless/merge_values.h"
@@ -89,10 +90,23 @@ Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& co
   const auto end = std::min(ordinal + partitions, keyspace.partitions);
   auto number = static_cast<std::uint32_t>(
       std::min(static_cast<std::uint64_t>(command.number) & (kEnd - 1), kRanges));
-  while (ordinal < end && found.seen < wanted && found.bytes < kBytes) {
+  const auto prefix = listed_prefix(command);
+  while (ordinal < end && found.count < wanted && found.seen < std::size_t{kv::kScanRows} &&
+         found.bytes < kBytes) {
     const auto* table = core.table(partitions_of(keyspace)[ordinal]);
     if (table == nullptr) {  // who holds it goes on
       break;
+    }
+    if (const auto keys = number == 0 && !prefix.empty()
+                              ? table->index().scan(prefix, table->rows())
+                              : std::nullopt) {
+      for (const auto& key : *keys) {
+        if (const auto* row = matches(key) ? table->find_versions(key) : nullptr) {
+          list(key, *row);
+        }
+      }
+      ++ordinal;
+      continue;
     }
     number = table->next_occupied(number);
     if (number < kRanges) {
@@ -143,6 +157,11 @@ void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector
       }
     }
   }
+}
+
+bool has_live_key(const dynamo::Table& table, ByteView key, WallMs now) {
+  const auto* const row = table.find_versions(key);
+  return row != nullptr && is_listed(*row, false, {}, now);
 }
 
 std::uint32_t scan_ordinal(const Command& command) {

@@ -44,7 +44,7 @@ bool may_use_long_value(const kv::Table& table, const Command& write) {
     if (!may_return_data(one) && !stores_other_keys(one)) {
       return false;
     }
-    bool is_long = one.op == Op::kKeys || one.op == Op::kScan;
+    bool is_long = one.op == Op::kKeys || one.op == Op::kScan || one.op == Op::kRange;
     each_key(one, [&](ByteView key) { is_long = is_long || table.may_be_long(key); });
     return is_long;
   });

@@ -15,7 +15,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kVerifiedKeys = 128;  // in one step
 constexpr std::uint64_t kListingEnd = UINT64_MAX;
 constexpr int kListingStages = 3;
 
@@ -36,7 +35,7 @@ ByteView take_recorded_string(Reader& reader, bool& valid) {
 
 // With conflict=merge, a stale replica can list a key that now has another type.
 bool verifies_types(const Keyspace& keyspace, const Command& scan) {
-  return keyspace.conflict == Conflict::kMerge && scan.flags != 0;
+  return keyspace.conflict == Conflict::kMerge && scan.op == Op::kScan && scan.flags != 0;
 }
 
 std::vector<KeyBlocks::Block> type_reads(const Command& exists) {
@@ -80,7 +79,9 @@ Result<void> Listing::start(Session& session, const Command& command) {
     return sure;
   }
   auto scan = command;
-  if (command.op != Op::kScan) {
+  if (command.op == Op::kRange) {
+    range_ = std::make_unique<Range>();
+  } else if (command.op != Op::kScan) {
     const auto& keyspace = *scans_.keyspaces.of(session);
     const auto slot = slot_filter_of(command);
     const auto first = slot ? keyspace.partition_of(*slot) : keyspace.first_partition;
@@ -96,7 +97,11 @@ Result<void> Listing::start(Session& session, const Command& command) {
   return {};
 }
 
-bool Listing::may_advance(const Session& session) const {
+bool Listing::may_advance(const Session& session) {
+  if (stage_ == Stage::kScan && range_ != nullptr &&
+      !scans_.ranges.read(*range_->own, session.id)) {
+    return false;
+  }
   return is_reading() ? reads_.leaderless.requests().done(read_id_)
                       : stage_ != Stage::kDone && scans_.queries.settled(session.id);
 }
@@ -161,12 +166,27 @@ void Listing::read(Session& session, const Command& exists) {
   }
 }
 
+std::vector<PartitionId> Listing::probed_partitions(const Keyspace& keyspace) const {
+  const auto command = decoded(scan_);
+  const auto all = partitions_of(keyspace);
+  if (range_ != nullptr) {
+    const auto slot = slot_filter_of(command);
+    return slot ? std::vector{keyspace.partition_of(*slot)}
+                : std::vector<PartitionId>(all.begin(), all.end());
+  }
+  const auto first = scan_ordinal(command);
+  std::vector<PartitionId> next;
+  for (auto i = first; i < std::min(first + kScannedPartitions, keyspace.partitions); ++i) {
+    next.push_back(all[i]);
+  }
+  return next;
+}
+
 void Listing::find_quorum(Session& session) {
   const auto& keyspace = *scans_.keyspaces.of(session);
-  const auto first = scan_ordinal(decoded(scan_));
   std::vector<Bytes> keys;
-  for (auto i = first; i < std::min(first + kScannedPartitions, keyspace.partitions); ++i) {
-    const auto slot = first_slot(keyspace, partitions_of(keyspace)[i]);
+  for (const auto partition : probed_partitions(keyspace)) {
+    const auto slot = first_slot(keyspace, partition);
     keys.push_back(probe_key(Slot(static_cast<std::uint16_t>(slot))));
   }
   Command exists;
@@ -180,8 +200,17 @@ void Listing::find_quorum(Session& session) {
 Result<void> Listing::take_quorum(const Session& session, const CoreRequests::Progress& probes) {
   const auto& keyspace = *scans_.keyspaces.of(session);
   const auto command = decoded(scan_);
-  if (const auto failed = failure_of(command, {probes.results.data(), 1})) {
+  const std::size_t needed = range_ != nullptr ? probes.results.size() : 1;
+  if (const auto failed = failure_of(command, {probes.results.data(), needed})) {
     return tl::unexpected(*failed);
+  }
+  if (range_ != nullptr) {
+    auto probe = probes.results.begin();
+    for (const auto partition : probed_partitions(keyspace)) {
+      refilling_ = refilling_ || probe->refilling;
+      range_->quorums[partition] = replicas_that_answered(*probe++);
+    }
+    return {};
   }
   replicas_ = replicas_that_answered(probes.results.front());
   auto ordinal = scan_ordinal(command);
@@ -199,8 +228,14 @@ Result<void> Listing::take_quorum(const Session& session, const CoreRequests::Pr
 Result<void> Listing::begin_scan(Session& session) {
   const auto& keyspace = *scans_.keyspaces.of(session);
   const auto command = decoded(scan_);
-  terms_.partition = partitions_of(keyspace)[scan_ordinal(command)];
   stage_ = Stage::kScan;
+  check_.set(scans_.runtime.now().mono + kProbeInterval);
+  if (range_ != nullptr) {
+    terms_.partition = range_->quorums.begin()->first;
+    ask_for_pages(session);
+    return {};
+  }
+  terms_.partition = partitions_of(keyspace)[scan_ordinal(command)];
   end_ = quorum_end_;
   const auto self = scans_.runtime.self();
   for (const auto node : replicas_) {
@@ -208,7 +243,6 @@ Result<void> Listing::begin_scan(Session& session) {
       scans_.queries.ask(session.id, Query{self, node, 0, keyspace.id, {terms_.partition}, scan_});
     }
   }
-  check_.set(scans_.runtime.now().mono + kProbeInterval);
   if (!has_node(replicas_, self)) {
     return {};
   }
@@ -235,6 +269,7 @@ void Listing::check_replicas() {
 }
 
 Result<void> Listing::merge_scans(Session& session) {
+  const auto& keyspace = *scans_.keyspaces.of(session);
   for (const auto& asked : scans_.queries.take(session.id)) {
     const auto& answer = *asked.answer;
     if (answer.refused && !std::exchange(has_retried_, true)) {  // it may have just stopped
@@ -246,15 +281,22 @@ Result<void> Listing::merge_scans(Session& session) {
     if (answer.refused) {
       return fail(*answer.refused, "node {}: {}", answer.from.value(), answer.reply);
     }
-    if (auto added = add_scan(*scans_.keyspaces.of(session), answer.from, answer.reply); !added) {
+    if (auto added = add_scan(keyspace, answer.from, answer.reply); !added) {
       return added;
     }
   }
-  limit_keys();
+  if (range_ == nullptr) {
+    limit_keys();
+  } else if (auto held = scans_.reader.check_held(keyspace, range_->own_partitions); !held) {
+    return held;
+  } else {
+    add_page(std::move(range_->own->page));
+    limit_page(keyspace);
+  }
   Command exists;
   exists.op = Op::kExists;
   for (const auto& [key, holders] : keys_) {
-    if (holders < replicas_.size()) {
+    if (holders < quorum_of(keyspace, key.second)) {
       exists.args.emplace_back(key.second);
     }
   }
@@ -267,6 +309,14 @@ Result<void> Listing::merge_scans(Session& session) {
 }
 
 Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded) {
+  if (range_ != nullptr) {
+    RangeRead read(decoded(scan_), {});
+    if (!read.add_reply(recorded)) {
+      return fail(ErrorCode::kGeneric, "node {}: a malformed answer", node.value());
+    }
+    add_page(std::move(read.page));
+    return {};
+  }
   Reader reader(recorded);
   bool valid = kv::take_recorded_array(reader) == 2;
   const auto cursor = parse_number<std::uint64_t>(take_recorded_string(reader, valid));
@@ -306,7 +356,7 @@ Result<void> Listing::remove_deleted(const Session& session, const CoreRequests:
   const auto now = scans_.tokens.time_of(session, terms_);
   auto result = reads.results.begin();
   for (auto key = keys_.begin(); key != keys_.end();) {
-    bool exists = key->second >= replicas_.size();
+    bool exists = key->second >= quorum_of(keyspace, key->first.second);
     if (!exists) {
       exists = merges ? result->existed : look(result->row, now).count > 0;
       exists = exists && (!verifies_types(keyspace, scan) || has_listed_type(scan, *result));
@@ -345,7 +395,11 @@ Result<void> Listing::end_step() {
 
 void Listing::reply_step(ReplyWriter& reply) const {
   reply.array(2);
-  reply.bulk(std::to_string(end_ == kListingEnd ? 0 : end_));
+  if (range_ == nullptr) {
+    reply.bulk(std::to_string(end_ == kListingEnd ? 0 : end_));
+  } else {
+    range_->cursor ? reply.bulk(*range_->cursor) : reply.nil();
+  }
   reply.array(keys_.size());
   for (const auto& [key, holders] : keys_) {
     reply.bulk(key.second);
@@ -362,7 +416,9 @@ void Listing::reply(Session& session) {
   receipt.leaderless = true;
   receipt.coordinator = scans_.runtime.self();
   receipt.path = replicas_ == std::vector{receipt.coordinator} ? Path::kLocal : Path::kCoordinator;
-  receipt.replicas = static_cast<std::uint8_t>(replicas_.size());
+  const bool has_quorums = range_ != nullptr && !range_->quorums.empty();
+  receipt.replicas =
+      static_cast<std::uint8_t>((has_quorums ? range_->quorums.begin()->second : replicas_).size());
   receipt.refilling = refilling_;
   session.leaderless.context.clear();
   session.leaderless.waited_for.clear();
@@ -387,6 +443,10 @@ std::optional<Error> Listing::cancel(Session& session) {
   if (walk_ != nullptr && steps_ > 0) {
     scans_.queries.take(session.id);
     return too_many_rows();
+  }
+  if (stage_ == Stage::kScan && range_ != nullptr && !range_->own->unread.empty()) {
+    scans_.queries.take(session.id);
+    return Error{ErrorCode::kTimeout, "this range is still being indexed; repeat the command"};
   }
   has_retried_ = true;
   scans_.queries.give_up(session.id);

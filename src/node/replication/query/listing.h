@@ -1,5 +1,5 @@
-// SCAN, KEYS or DBSIZE at the consistency level of a leaderless keyspace. A SCAN is one step, and
-// the others repeat it to the end:
+// SCAN, KV.RANGE, KEYS or DBSIZE at the consistency level of a leaderless keyspace. The first two
+// are one step, and the others repeat a SCAN to the end:
 //
 // 1. It reads one key in each of the next partitions at that level. The replicas that answer form a
 //    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
@@ -22,7 +22,9 @@
 
 namespace kvorum::node {
 
-inline bool is_listing(Op op) { return op == Op::kScan || op == Op::kKeys || op == Op::kDbSize; }
+inline bool is_listing(Op op) {
+  return op == Op::kScan || op == Op::kKeys || op == Op::kDbSize || op == Op::kRange;
+}
 
 // A key of the slot that is unlikely to exist.
 Bytes probe_key(Slot slot);
@@ -45,10 +47,21 @@ class Listing final : public DataRequest {
   enum class Stage : std::uint8_t { kFindQuorum, kScan, kVerify, kPaused, kDone };
   using Keys = std::map<std::pair<std::uint64_t, Bytes>, std::size_t>;
 
+  static constexpr std::size_t kVerifiedKeys = 128;  // in one step
+
+  // What only KV.RANGE needs. Its keys all have the cursor 0.
+  struct Range {
+    std::map<PartitionId, std::vector<NodeId>> quorums;
+    std::vector<PartitionId> own_partitions;
+    std::optional<RangeRead> own;
+    std::optional<Bytes> cursor;
+  };
+
   bool is_reading() const { return stage_ == Stage::kFindQuorum || stage_ == Stage::kVerify; }
-  bool may_advance(const Session& session) const;
+  bool may_advance(const Session& session);
   Result<void> advance(Session& session);
   void read(Session& session, const Command& exists);
+  std::vector<PartitionId> probed_partitions(const Keyspace& keyspace) const;
   void find_quorum(Session& session);
   Result<void> take_quorum(const Session& session, const CoreRequests::Progress& probes);
   Result<void> begin_scan(Session& session);
@@ -59,6 +72,13 @@ class Listing final : public DataRequest {
   Result<void> remove_deleted(const Session& session, const CoreRequests::Progress& reads);
   Result<void> end_step();
   void reply_step(ReplyWriter& reply) const;
+  // listing_range.cc
+  void ask_for_pages(const Session& session);
+  void add_page(KeyPage page);
+  // Ends the page at the lowest cursor, or before it exceeds a limit.
+  void limit_page(const Keyspace& keyspace);
+  // How many replicas were asked for the key.
+  std::size_t quorum_of(const Keyspace& keyspace, ByteView key) const;
 
   const ScatterRead::Deps& scans_;
   const LeaderlessOperation::Deps& reads_;
@@ -66,6 +86,7 @@ class Listing final : public DataRequest {
   std::unique_ptr<Walk> walk_;  // collects the steps of KEYS and DBSIZE
   std::uint64_t walk_end_ = 0;  // their last cursor
   std::size_t steps_ = 0;
+  std::unique_ptr<Range> range_;
   Bytes scan_;  // this step's command, encoded
   Timer check_{scans_.runtime.timers(), [this] { check_replicas(); }};
   Stage stage_ = Stage::kFindQuorum;

@@ -5,6 +5,8 @@ namespace kvorum::node {
 QueryModule::QueryModule(const Deps& deps)
     : reader(deps.runtime, deps.memory, deps.cluster.clock, deps.partitions,
              deps.leaderless.replica),
+      indexer(deps.runtime, deps.cluster.metadata, deps.cluster.clock, deps.partitions,
+              deps.leaderless.replica),
       scatter_reads{deps.runtime,
                     deps.sessions,
                     deps.memory,
@@ -15,9 +17,14 @@ QueryModule::QueryModule(const Deps& deps)
                     deps.leaderless.tokens,
                     reader,
                     deps.leaderless.fencing,
-                    deps.ordered.groups},
+                    deps.ordered.groups,
+                    deps.cluster.version,
+                    indexer},
       server({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.queries,
               deps.cluster.keyspaces, deps.auth.users, deps.partitions, deps.ordered.leadership,
-              deps.leaderless.fencing, reader}) {}
+              deps.leaderless.fencing, reader, indexer}) {
+  deps.memory.add(indexer);
+  deps.ordered.keyspace_reader.set_range_reader(indexer);
+}
 
 }  // namespace kvorum::node

@@ -9,6 +9,7 @@
 #include "node/replication/leaderless/module.h"
 #include "node/replication/ordered/module.h"
 #include "node/replication/ordered/partitions.h"
+#include "node/replication/query/indexer.h"
 #include "node/replication/query/local_reader.h"
 #include "node/replication/query/query_server.h"
 #include "node/replication/query/scatter_read.h"
@@ -31,6 +32,7 @@ struct QueryModule {
   QueryModule(const QueryModule&) = delete;  // its parts refer to one another
 
   LocalReader reader;
+  Indexer indexer;
   ScatterRead::Deps scatter_reads;
   QueryServer server;
 };

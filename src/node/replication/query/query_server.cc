@@ -5,10 +5,12 @@
 
 #include "base/codec.h"
 #include "kv/base/kept_reply.h"
+#include "kv/commands/execute.h"
 #include "kv/commands/scripts.h"
 #include "model/cluster/meta.h"
 #include "model/cluster/peer_command.h"
 #include "model/command.h"
+#include "model/range_command.h"
 #include "node/base/cluster/metadata_change.h"
 #include "node/base/cluster/peer_request.h"
 #include "node/base/cluster/settings.h"
@@ -62,7 +64,23 @@ void QueryServer::retry_locked() {
   }
 }
 
+bool QueryServer::continue_range(const Query& query, RangeRead& read) {
+  if (!deps_.ranges.read(read, ConnId())) {
+    return false;
+  }
+  const auto* keyspace = deps_.metadata.keyspaces().find(query.keyspace);
+  const auto held = keyspace != nullptr ? deps_.reader.check_held(*keyspace, query.partitions)
+                                        : tl::unexpected(deps_.keyspaces.missing());
+  Bytes recorded;
+  kv::ReplyRecorder recorder(recorded);
+  reply_page(read.page, recorder);
+  send_answer(query, held.map([&recorded] { return std::move(recorded); }));
+  return true;
+}
+
 void QueryServer::continue_scans() {
+  std::erase_if(asked_ranges_,
+                [this](auto& asked) { return continue_range(asked.first, asked.second); });
   std::erase_if(asked_walks_, [this](AskedWalk& asked) {
     const auto* keyspace = deps_.metadata.keyspaces().find(asked.query.keyspace);
     if (keyspace == nullptr) {
@@ -142,7 +160,8 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     return fail(ErrorCode::kLoading, "the node does not know that keyspace yet");
   }
   const bool needs_walk = is_walk(command.op) || command.op == Op::kDbSize;
-  const bool spans_partitions = needs_walk || command.op == Op::kDigest;
+  const bool is_range = command.op == Op::kRange && kv::well_formed(command);
+  const bool spans_partitions = needs_walk || is_range || command.op == Op::kDigest;
   const bool walks =
       decoded && keyspace->leaderless() && (spans_partitions || command.op == Op::kScan);
   const bool leads = !keyspace->leaderless() && decode_message<LeadMessage>(query.command);
@@ -162,6 +181,12 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   if (leads) {
     recorder.integer(deps_.leadership.transfer(query));
     return recorded;
+  }
+  if (is_range) {
+    if (RangeRead read(command, query.partitions); !continue_range(query, read)) {
+      asked_ranges_.emplace_back(query, std::move(read));
+    }
+    return std::nullopt;
   }
   if (needs_walk) {
     asked_walks_.push_back({query, Walk(command, query.partitions)});

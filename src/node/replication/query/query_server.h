@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "model/cluster/query.h"
@@ -11,6 +12,7 @@
 #include "node/base/cluster/queries.h"
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
+#include "node/base/session/range_read.h"
 #include "node/base/session/walk.h"
 #include "node/replication/leaderless/fencing.h"
 #include "node/replication/ordered/leadership/leadership.h"
@@ -32,6 +34,7 @@ class QueryServer {
     Leadership& leadership;
     const Fencing& fencing;
     LocalReader& reader;
+    RangeReader& ranges;
   };
 
   explicit QueryServer(const Deps& deps) : deps_(deps) {}
@@ -51,12 +54,15 @@ class QueryServer {
   bool has_metadata(const Query& query);
   // Returns the recorded reply, or none if a scan will send it later.
   Result<std::optional<Bytes>> evaluate(const Query& query);
+  // Answers once its partitions are read, and then returns true.
+  bool continue_range(const Query& query, RangeRead& read);
   void send_answer(const Query& query, Result<Bytes> recorded);
 
   Deps deps_;
   bool holds_locked_ = false;
   std::vector<Query> held_queries_;
   std::vector<AskedWalk> asked_walks_;
+  std::vector<std::pair<Query, RangeRead>> asked_ranges_;  // that wait for an index
 };
 
 }  // namespace kvorum::node

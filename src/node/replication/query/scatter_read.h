@@ -14,9 +14,11 @@
 #include "node/base/cluster/membership.h"
 #include "node/base/cluster/peer_health.h"
 #include "node/base/cluster/queries.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/options.h"
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
+#include "node/base/session/range_read.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
 #include "node/base/session/sessions.h"
@@ -43,6 +45,8 @@ class ScatterRead final : public DataRequest {
     LocalReader& reader;
     const Fencing& fencing;
     const GroupDirectory& groups;
+    const VersionGate& version;
+    RangeReader& ranges;
   };
 
   // The partitions that KV.DUMP and KV.DIGEST cover.

@@ -73,7 +73,7 @@ Unchecked why_no_stamp(const Receipt& receipt, bool is_write) {
 bool reaches_unnamed_keys(const Command& command) {
   const auto op = command.op;
   return is_script(command) || is_transaction(op) || op == Op::kScan || op == Op::kKeys ||
-         op == Op::kDbSize || op == Op::kRandomKey || op == Op::kFlush;
+         op == Op::kRange || op == Op::kDbSize || op == Op::kRandomKey || op == Op::kFlush;
 }
 
 std::optional<Unchecked> foresee_unchecked(const Keyspace& keyspace, const Command& command,

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/keys/key_prefix.h"
 #include "health/node_status.h"
 #include "model/keys.h"
 #include "node/base/version.h"
 #include "node/features/advisor/access_kinds.h"
-#include "node/features/advisor/key_prefix.h"
 #include "node/features/forwarding/forwarded_request.h"
 #include "node/replication/leaderless/operation.h"
 #include "node/replication/ordered/partition.h"

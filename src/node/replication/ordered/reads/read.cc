@@ -17,6 +17,7 @@
 #include "model/entry.h"
 #include "model/keyspaces/partitions.h"
 #include "model/levels/level.h"
+#include "model/range_command.h"
 #include "node/base/session/transaction.h"
 #include "node/replication/ordered/write.h"
 
@@ -111,6 +112,8 @@ void OrderedRead::prepare(Session& session, const Command& command) {
     target_.cold().prefetch(command);
   } else if (is_walk(command.op)) {
     walk_.reset(new Scan{Walk(command, scope_.ids(), true), {}, {}, {}});
+  } else if (command.op == Op::kRange) {
+    range_ = std::make_unique<RangeRead>(command, scope_.ids());
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
@@ -198,6 +201,9 @@ bool OrderedRead::ready(Session& session) {
   }
   if (needs_task(session)) {
     return continue_task(session);
+  }
+  if (range_ != nullptr) {
+    return deps_.keyspace_reader.ranges().read(*range_, session.id);
   }
   if (walk_ != nullptr) {
     return continue_scan(session.id) && stream(session);
@@ -456,6 +462,8 @@ void OrderedRead::reply(Session& session, const Command& command) {
   } else if (walk != nullptr) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
     too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
+  } else if (range_ != nullptr && range_->unread.empty()) {
+    reply_page(range_->page, reply);
   } else if (everywhere()) {
     deps_.keyspace_reader.read_all(scope_.all(), command, reply);
   } else if (command.op == Op::kScan && keyspace().partitions > 1) {

@@ -203,6 +203,7 @@ class OrderedRead : public DataRequest {
   Index short_at_;  // the applied index at which its range was too short for a task
   SavedKey key_;
   std::unique_ptr<Scan> walk_;
+  std::unique_ptr<RangeRead> range_;
   std::shared_ptr<ReadTask> task_;
 };
 

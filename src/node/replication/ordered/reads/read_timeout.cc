@@ -59,6 +59,10 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
       return deps_.sessions.memory().refuse();
     }
   }
+  if (is_new_enough() && range_ != nullptr) {  // an index is being built
+    session.stalled = deps_.runtime.now().mono;
+    return std::nullopt;
+  }
   if (is_new_enough() && walk_ != nullptr) {
     return too_many_rows();
   }

@@ -1,11 +1,11 @@
-// Chooses the prefix under which the advisor counts a key.
+// Chooses the prefix under which the advisor counts a key, and under which it is indexed.
 #pragma once
 
 #include <cstddef>
 
 #include "base/bytes.h"
 
-namespace kvorum::node {
+namespace kvorum {
 
 struct KeyPrefix {
   static constexpr std::size_t kMaxBytes = 100;
@@ -18,4 +18,4 @@ struct KeyPrefix {
 // key starts with the prefix of another key, so does its own prefix. Warnings rely on that.
 KeyPrefix prefix_of_key(ByteView key);
 
-}  // namespace kvorum::node
+}  // namespace kvorum

@@ -1,8 +1,8 @@
-#include "node/features/advisor/key_prefix.h"
+#include "base/keys/key_prefix.h"
 
 #include <algorithm>
 
-namespace kvorum::node {
+namespace kvorum {
 namespace {
 
 constexpr std::size_t kMaxSegmentBytes = 40;
@@ -61,4 +61,4 @@ KeyPrefix prefix_of_key(ByteView key) {
   return {key.substr(0, start), key.substr(0, start)};
 }
 
-}  // namespace kvorum::node
+}  // namespace kvorum

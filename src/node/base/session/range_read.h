@@ -1,0 +1,41 @@
+// A KV.RANGE that collects its page from several partitions, or from the replies of other nodes.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/keys/key_range.h"
+#include "model/command.h"
+#include "node/base/version.h"
+
+namespace kvorum::node {
+
+// Before that, other nodes are sent encode_as_keys(), and transactions cannot have the command.
+inline constexpr FeatureVersion kRangesSince(21);
+
+struct RangeRead {
+  RangeRead(const Command& command, std::vector<PartitionId> partitions);
+
+  // Also narrows `range` to the keys that can still enter the page.
+  void add(KeyPage part);
+  // Adds another node's recorded reply to KV.RANGE or to its KEYS. False: it is malformed.
+  bool add_reply(ByteView recorded);
+
+  KeyRange range;
+  std::size_t count;
+  std::vector<PartitionId> unread;  // of this node
+  KeyPage page;
+};
+
+// Implemented by the Indexer.
+class RangeReader {
+ public:
+  virtual ~RangeReader() = default;
+  // Reads the partitions whose indexes have the range, and starts indexes for the others. Returns
+  // true once all are read. Otherwise `conn` is woken when another can be.
+  virtual bool read(RangeRead& read, ConnId conn) = 0;
+};
+
+}  // namespace kvorum::node

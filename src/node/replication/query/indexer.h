@@ -1,0 +1,62 @@
+// Builds, shrinks and drops the key indexes of this node's partitions, ordered and leaderless, and
+// reads pages from them (docs/internals/ranges.md).
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <set>
+
+#include "base/keys/key_index.h"
+#include "node/base/cluster/clock.h"
+#include "node/base/cluster/metadata.h"
+#include "node/base/resources/memory_budget.h"
+#include "node/base/runtime.h"
+#include "node/base/session/range_read.h"
+#include "node/replication/leaderless/leaderless.h"
+#include "node/replication/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class Indexer final : public RangeReader, public MemoryUser {
+ public:
+  Indexer(Runtime& runtime, const Metadata& metadata, ClusterClock& clock, Partitions& partitions,
+          Leaderless& leaderless)
+      : runtime_(runtime),
+        metadata_(metadata),
+        clock_(clock),
+        partitions_(partitions),
+        leaderless_(leaderless) {}
+
+  bool read(RangeRead& read, ConnId conn) override;
+  // Drops idle ranges, and finds those that scripts, transactions and scans have requested.
+  void tick();
+
+  // The tables count the memory of their indexes.
+  std::size_t memory_bytes() const override { return 0; }
+  bool evict(std::size_t keys) override;
+
+ private:
+  // Returns nothing if the partition's index lacks the range.
+  std::optional<KeyPage> page_of(PartitionId id, const RangeRead& read);
+  // Null unless this node has that leaderless partition.
+  dynamo::Table* leaderless_table(PartitionId id) const;
+  // Calls `change` if the partition has an index, and accounts for its memory.
+  void update(PartitionId id, const std::function<void(KeyIndex&)>& change);
+  // Does the passes of one iteration of the event loop.
+  void build();
+  // Returns whether it has completed a range, and adds the keys that it has examined.
+  bool build_slice(PartitionId id, KeyIndex& index, std::size_t& examined) const;
+
+  Runtime& runtime_;
+  const Metadata& metadata_;
+  ClusterClock& clock_;
+  Partitions& partitions_;
+  Leaderless& leaderless_;
+  std::set<PartitionId> indexed_;
+  std::set<PartitionId> building_;
+  std::set<ConnId> waiting_;
+  Instant next_sweep_;
+  Timer next_slice_{runtime_.timers(), [this] { build(); }};
+};
+
+}  // namespace kvorum::node
