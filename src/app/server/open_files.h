@@ -13,8 +13,6 @@ class OpenFiles {
   static constexpr std::chrono::microseconds kReusePerFile{500};
 
   std::uint64_t count(Time now);
-  // What count() does before Linux 6.2, where only a listing of all files has the number.
-  std::uint64_t count_by_listing(Time now);
 
  private:
   std::uint64_t listed_ = 0;

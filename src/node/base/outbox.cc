@@ -58,7 +58,7 @@ void Outbox::push(const Command& command, ConnId owner) {
     make_room(bytes);
   }
   encode(command, open_bytes_);
-  open_.push_back(open_of(command, open_bytes_.size(), owner));
+  add_open(command, open_bytes_.size(), owner);
 }
 
 void Outbox::make_room(std::size_t bytes) {
@@ -80,18 +80,21 @@ void Outbox::adopt(Bytes encoded, ConnId owner) {
   Command command;
   Reader reader(encoded);
   CHECK(decode(reader, command), "a command that the node encoded itself");
-  open_.push_back(open_of(command, open_bytes_.size() + encoded.size(), owner));
+  add_open(command, open_bytes_.size() + encoded.size(), owner);
   encoded.insert(0, open_bytes_);
   open_bytes_ = std::move(encoded);
 }
 
-Outbox::Open Outbox::open_of(const Command& command, std::size_t end, ConnId owner) {
+inline void Outbox::add_open(const Command& command, std::size_t end, ConnId owner) {
+  if (submitted_ != nullptr) {
+    ++*submitted_;
+  }
   if (command.op == Op::kSet) {
-    return {end, owner};
+    return open_.push_back({end, owner});
   }
   const Fiber::NoYield no_yield;
   const bool evaluated = kv::needs_evaluation(command);
-  return {end, owner, evaluated, !evaluated && holds_finder(command)};
+  open_.push_back({end, owner, evaluated, !evaluated && holds_finder(command)});
 }
 
 std::size_t Outbox::seal(std::uint32_t cluster_version) {

@@ -21,7 +21,10 @@ namespace kvorum::node {
 
 class Outbox {
  public:
-  explicit Outbox(ClientId client) : client_(client) {}
+  // Each new command increments `submitted`, unless that is null.
+  explicit Outbox(ClientId client, std::uint64_t* submitted = nullptr)
+      : client_(client), submitted_(submitted) {}
+  void count_in(std::uint64_t* submitted) { submitted_ = submitted; }
 
   struct Run {
     std::uint64_t first_seq = 0;
@@ -90,12 +93,13 @@ class Outbox {
     std::size_t end;  // of its commands in open_
   };
   void make_room(std::size_t bytes);
-  static Open open_of(const Command& command, std::size_t end, ConnId owner);
+  void add_open(const Command& command, std::size_t end, ConnId owner);
   void close_buffer(Bytes& buffer, std::span<Open> commands, std::uint32_t cluster_version);
   void close_piece(Bytes& buffer, std::span<Open> commands, std::size_t from, std::size_t to,
                    std::uint32_t cluster_version);
 
   ClientId client_;
+  std::uint64_t* submitted_;
   std::uint64_t next_seq_ = 1;
   std::uint64_t seals_ = 0;
   std::uint64_t done_ = 0;  // applied through this one

@@ -406,7 +406,8 @@ inline void Dispatcher::submit(Session& session, Command& command, RequestPtr&& 
       deps_.once.move_if_long(command, request);
     }
   }
-  if (session.door == Door::kCluster && deps_.cluster_port.slots().is_sharded()) {
+  if (request.takes_local_lane ||
+      (session.door == Door::kCluster && deps_.cluster_port.slots().is_sharded())) {
     ForwardedRequest::divert(deps_.lanes, session, pending);
   }
   if (observer_ != nullptr) [[unlikely]] {

@@ -45,6 +45,20 @@ bool has_other_routes(const Session& session, const Keyspace& keyspace) {
          KVORUM_MUTANT(kDividedWithoutScope);
 }
 
+// For a command whose destination is a lane. Only a remote lane can follow a replica that moves.
+// A pipeline that has needed one keeps to them, because each change of type costs a round trip.
+bool takes_local_lane(const Session& session, const Keyspace& keyspace, const Command& command,
+                      const Terms& terms) {
+  return !keyspace.is_placed() && session.door != Door::kCluster && has_plain_route(command) &&
+         ForwardedRequest::suits_local_lane(session, terms, !is_write(command.op)) &&
+         !ForwardedRequest::follows_remote_lane(session);
+}
+
+RequestPtr in_local_lane(RequestPtr&& routed) {
+  routed->takes_local_lane = true;
+  return std::move(routed);
+}
+
 // The code's default text must stay as it is, because a script can store it.
 [[gnu::cold]] tl::unexpected<Error> cross_slot(bool scope_would_help = false) {
   return fail(ErrorCode::kCrossSlot,
@@ -275,6 +289,10 @@ inline Result<RequestPtr> Router::make(const Session& session, const Keyspace& k
   }
   terms.partition = route.partition;
   terms.met = command.op == Op::kWatch ? Level{} : terms.met;
+  if (route.destination == Destination::kLane &&
+      takes_local_lane(session, keyspace, command, terms)) {
+    return make_local(session, keyspace, command, terms, route.only).map(in_local_lane);
+  }
   return route.destination == Destination::kLocal
              ? make_local(session, keyspace, command, terms, route.only)
              : make_forwarded(keyspace, command, terms, route.extent, route.only);
@@ -390,9 +408,11 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
   if (partitions.group0().integrity().quarantined()) {
     return nullptr;
   }
+  bool in_lane = false;
   if (has_other_routes(session, keyspace)) [[unlikely]] {
     const auto to = choose_destination(facts_of(session, keyspace, command, terms.partition));
-    if (to != Destination::kLocal) {
+    in_lane = to == Destination::kLane && takes_local_lane(session, keyspace, command, terms);
+    if (to != Destination::kLocal && !in_lane) {
       return to == Destination::kLane
                  ? make_forwarded(keyspace, command, terms, Extent::kOnePartition).value_or(nullptr)
                  : nullptr;
@@ -402,10 +422,10 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
   if (target == nullptr || !target->serves() || (write && !admit(session, command))) {
     return nullptr;
   }
-  if (write) {
-    return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, *target);
-  }
-  return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, *target);
+  auto made = write ? make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, *target)
+                    : make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, *target);
+  made->takes_local_lane = in_lane;
+  return made;
 }
 
 Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,

@@ -130,6 +130,7 @@ class Request {
   // A script whose partition is not final (dispatch/router.cc). It keeps `saved_command`,
   // and nothing starts behind it.
   bool may_redirect = false;
+  bool takes_local_lane = false;  // so that it does not wait for other partitions
   bool is_admitted_push = false;  // by a replica that has left, so its host may use the reserve
   std::optional<Slot> redirect;   // it had no effect, and must start again in this slot's partition
   std::optional<Duration> timeout;  // replaces Options::request_timeout

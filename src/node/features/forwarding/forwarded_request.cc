@@ -70,18 +70,29 @@ ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, Request
   saved_command.swap(routed_->saved_command);  // a long one is never encoded twice
 }
 
+bool ForwardedRequest::suits_local_lane(const Session& connection, const Terms& terms,
+                                        bool is_read) {
+  // That level promises the connection's order across partitions.
+  return !connection.pubsub.tracking.on && connection.transaction.watched.empty() &&
+         !(is_read && terms.met.kind == LevelKind::kSequential);
+}
+
+bool ForwardedRequest::follows_remote_lane(const Session& connection) {
+  const auto last = std::find_if(connection.queue.rbegin(), connection.queue.rend(),
+                                 [](const Pending& ahead) { return !ahead.is_passive(); });
+  return last != connection.queue.rend() && last->request->is_forwarded() &&
+         static_cast<const ForwardedRequest&>(*last->request).form_ != Form::kLocal;
+}
+
 void ForwardedRequest::divert(const Deps& deps, Session& connection, Pending& pending) {
   const auto& routed = *pending.request;
   const bool is_read = routed.kind == Kind::kOrderedRead;
-  const bool needs_connection = routed.may_redirect || pending.filter != nullptr ||
-                                connection.pubsub.tracking.on ||
-                                !connection.transaction.watched.empty();
-  if ((!is_read && routed.kind != Kind::kOrderedWrite) || !routed.partition || needs_connection) {
+  if ((!is_read && routed.kind != Kind::kOrderedWrite) || !routed.partition ||
+      routed.may_redirect || pending.filter != nullptr) {
     return;
   }
-  // That level promises the connection's order across partitions.
   if (const auto& terms = static_cast<const DataRequest&>(routed).terms();
-      !is_read || terms.met.kind != LevelKind::kSequential) {
+      suits_local_lane(connection, terms, is_read)) {
     pending.request = make_pooled<ForwardedRequest>(deps.sessions.pool(), deps, terms,
                                                     std::move(pending.request));
     pending.charge.add(sizeof(ForwardedRequest));
@@ -93,8 +104,13 @@ void ForwardedRequest::restrict_to(std::span<const PartitionId> only) {
   division_->restrict_to(only);
 }
 
-PartitionId ForwardedRequest::pipeline_id() const {
+PartitionId ForwardedRequest::pipeline_id(const Session& session) const {
   constexpr PartitionId::rep kForwardedBit = PartitionId::rep{1} << 31;
+  constexpr PartitionId::rep kLocalBit = PartitionId::rep{1} << 30;
+  // Except on the Cluster port, a partition can have a lane of each type, so they take turns.
+  if (form_ == Form::kLocal && session.door != Door::kCluster) {
+    return PartitionId(kForwardedBit | kLocalBit);
+  }
   return PartitionId(kForwardedBit | (has_partition_scope_ ? 0 : terms_.partition.value()));
 }
 
@@ -122,7 +138,7 @@ Result<void> ForwardedRequest::start(Session& session, const Command& command) {
   if (session.started == 1 && pending.arrived <= session.timed_out_at && is_overdue(session)) {
     cancel(session);  // it has waited behind a request that timed out
   } else if (is_pipelined()) {
-    session.started_in = pipeline_id();
+    session.started_in = pipeline_id(session);
   }
   return {};
 }

@@ -46,6 +46,10 @@ class ForwardedRequest final : public DataRequest {
   // Has a routed read or write of one partition run in a local lane. Any other request stays as it
   // is, and waits for all requests ahead of it.
   static void divert(const Deps& deps, Session& connection, Pending& pending);
+  // Whether a request with these terms may be diverted.
+  static bool suits_local_lane(const Session& connection, const Terms& terms, bool is_read);
+  // Whether the connection's last request uses remote lanes.
+  static bool follows_remote_lane(const Session& connection);
   // Limits Form::kEverywhere to these partitions.
   void restrict_to(std::span<const PartitionId> only);
   bool is_divided_by_keys() const { return form_ == Form::kByKeys; }
@@ -56,7 +60,7 @@ class ForwardedRequest final : public DataRequest {
   }
 
   bool may_follow(Session& session, const Request&) override {
-    return is_pipelined() && session.started_in == pipeline_id() &&
+    return is_pipelined() && session.started_in == pipeline_id(session) &&
            (form_ != Form::kLocal || !Lane::is_full(session));
   }
   Result<void> start(Session& session, const Command& command) override;
@@ -88,7 +92,7 @@ class ForwardedRequest final : public DataRequest {
            !may_redirect;
   }
   // For Session::started_in, where it differs from every real partition.
-  PartitionId pipeline_id() const;
+  PartitionId pipeline_id(const Session& session) const;
   bool is_overdue(const Session& session) const;
   bool follows_other_partition(const Session& session) const;
   void submit_local(Session& session, Pending& pending, const Command& command);

@@ -34,7 +34,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
     partition->set_residence(Residence::kArriving);
   }
   if (deleted_.contains(id)) {  // the log has seen this process's sequence numbers before
-    partition->outbox() = Outbox(ClientId(deps_.runtime.random().next() | 1));
+    partition->proposer().use_client(ClientId(deps_.runtime.random().next() | 1));
   }
   deps_.partitions.add(std::move(partition));
   deps_.bootstrap.refresh_trust();
@@ -63,6 +63,7 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
     if (keyspace.leaderless()) {
       continue;
     }
+    std::shared_ptr<GroupCommit> commit;
     for (const auto id : partitions_of(keyspace)) {
       const auto residence = deps_.groups.residence(id, deps_.runtime.self());
       if (auto added = residence == Residence::kNone ? Result<void>() : open(id, store); !added) {
@@ -70,6 +71,7 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
       }
       if (auto* const partition = deps_.partitions.find(id)) {
         partition->set_residence(residence);
+        partition->proposer().share_commits(commit);
       }
     }
   }

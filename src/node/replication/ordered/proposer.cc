@@ -15,11 +15,6 @@ namespace {
 // fewer and larger entries, messages and syncs.
 constexpr std::size_t kGatherBytes = std::size_t{16} << 10;  // that do not wait in any case
 
-// Two groups of clients that take turns cost twice the syncs and messages of one. So when a run is
-// done and others have gathered meanwhile, the next one waits for the clients that were just
-// answered, for this part of the time that the last one took. A single client never waits.
-constexpr int kGatherPart = 4;
-constexpr Duration kGatherMost = 1ms;
 // A follower that hears nothing of its runs sends them again. They may only be slow because they
 // are long, so each time it waits twice as long, up to so many times its first wait.
 constexpr int kResendMost = 8;
@@ -29,6 +24,16 @@ constexpr Duration kMaxResendWaitForSize = 2s;
 constexpr Duration kMaxProposalDelay = 100ms;
 
 }  // namespace
+
+void Proposer::share_commits(std::shared_ptr<GroupCommit>& shared) {
+  if (shared == nullptr) {
+    shared = commit_;
+  } else if (shared != commit_) {
+    commit_ = shared;
+    round_.reset();
+    outbox_.count_in(commit_->submitted());
+  }
+}
 
 void Proposer::on_forward(const Forward& forward) {
   // Anyone may be asked by mistake; a node that does not lead drops it and the sender sends again.
@@ -84,9 +89,7 @@ void Proposer::on_applied(std::uint64_t done_before, Now now) {
                                                            : now.mono + resend_interval());
   }
   if (outbox_.runs().empty()) {
-    awaited_ = outbox_.has_open() ? outbox_.open_commands() + commands : 0;
-    gather_.set(awaited_ == 0 ? Instant::max()
-                              : now.mono + std::min(took / kGatherPart, kGatherMost));
+    commit_->on_finished(std::exchange(round_, std::nullopt), commands, took, now.mono);
   }
 }
 
@@ -112,10 +115,6 @@ void Proposer::tick(Now now) {
   if (delayed_resend_.is_due(now.mono)) {
     resend_ = true;
     delayed_resend_.cancel();
-  }
-  if (gather_.is_due(now.mono)) {
-    awaited_ = 0;
-    gather_.cancel();
   }
 }
 
@@ -205,15 +204,20 @@ void Proposer::seal(Now now) {
   if (const auto added = outbox_.seal(version_.current()); added > 0) {
     unsent_runs_ += added;
     overlap_.on_started(outbox_.runs().back().last_seq(), now.mono, group_.distance());
+    const bool joins = round_ != now.mono && group_.distance() < Overlap::kMinDistance;
+    round_ = joins ? now.mono : round_;
+    commit_->on_started(now.mono, joins);
   }
-  awaited_ = 0;
-  gather_.cancel();
+}
+
+Instant Proposer::next_start() const {
+  return std::max(
+      outbox_.runs().empty() ? Instant::min() : overlap_.next_start(),
+      commit_->next_start(runtime_.now().mono, overlap_.usual_duration().value_or(Duration())));
 }
 
 bool Proposer::holds_back() const {
-  const bool waits = (!outbox_.runs().empty() && runtime_.now().mono < overlap_.next_start()) ||
-                     outbox_.open_commands() < awaited_;
-  return waits && outbox_.open_bytes() < kGatherBytes;
+  return runtime_.now().mono < next_start() && outbox_.open_bytes() < kGatherBytes;
 }
 
 }  // namespace kvorum::node

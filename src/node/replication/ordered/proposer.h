@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <vector>
 
 #include "model/cluster/forward.h"
@@ -11,6 +13,7 @@
 #include "node/base/output.h"
 #include "node/base/runtime.h"
 #include "node/replication/ordered/evaluator.h"
+#include "node/replication/ordered/group_commit.h"
 #include "node/replication/ordered/overlap.h"
 #include "node/replication/ordered/raft_group.h"
 
@@ -23,8 +26,7 @@ class Proposer {
       : runtime_(runtime),
         version_(version),
         group_(group),
-        outbox_(runtime.client_id()),
-        gather_(runtime.timers(), on_timer),
+        outbox_(runtime.client_id(), commit_->submitted()),
         next_run_(runtime.timers(), on_timer),
         resend_timer_(runtime.timers(), on_timer),
         delayed_resend_(runtime.timers(), on_timer),
@@ -33,6 +35,10 @@ class Proposer {
 
   Outbox& outbox() { return outbox_; }
   const Outbox& outbox() const { return outbox_; }
+  // Before the first command, for a log that has seen this process's sequence numbers.
+  void use_client(ClientId client) { outbox_ = Outbox(client, commit_->submitted()); }
+  // For each partition of a keyspace in turn. The first call sets `shared`.
+  void share_commits(std::shared_ptr<GroupCommit>& shared);
 
   // Takes another node's runs.
   void on_forward(const Forward& forward);
@@ -54,7 +60,7 @@ class Proposer {
   void drain(Evaluator& evaluator, Output& out, Now now);
   // Also after an iteration without a drain, in which commands may have arrived.
   void end_iteration(Instant now) {
-    const auto next = overlap_.next_start();
+    const auto next = next_start();
     next_run_.set(outbox_.has_open() && next > now ? next : Instant::max());
   }
 
@@ -67,6 +73,7 @@ class Proposer {
 
   bool is_delayed() const;
   void follow_leader();
+  Instant next_start() const;
   // Whether the open run waits for more commands.
   bool holds_back() const;
   void seal(Now now);
@@ -76,10 +83,10 @@ class Proposer {
   Runtime& runtime_;
   const VersionGate& version_;
   RaftGroup& group_;
+  std::shared_ptr<GroupCommit> commit_ = std::make_shared<GroupCommit>();
+  std::optional<Instant> round_;  // the start of the round that awaits its runs
   Outbox outbox_;
   Overlap overlap_;
-  std::size_t awaited_ = 0;  // commands that the open run waits for, until gather_ is due
-  Timer gather_;
   Timer next_run_;
   std::size_t unsent_runs_ = 0;  // at the back of the outbox, refused by Raft for now
   bool resend_ = false;

@@ -82,6 +82,55 @@ TEST_F(PartitionScopeTest, APipelineAcrossPartitionsSharesLogEntries) {
   EXPECT_LT(group(leader(1), 1)->commit().value() - before, 5U);
 }
 
+// Every node has every partition.
+class UnplacedScopeTest : public PlacementFixture {
+ protected:
+  void SetUp() override {
+    start(3);
+    ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE ALTER main scope=partition"), "OK");
+  }
+  void set_delays(Duration delay) {
+    for (const auto from : nodes) {
+      for (const auto to : nodes) {
+        cluster->delays[{NodeId(from), NodeId(to)}] = delay;
+      }
+    }
+    cluster->run_for(3s);
+  }
+};
+
+TEST_F(UnplacedScopeTest, LocalAndRemoteLanesKeepTheOrderOfEachKey) {
+  for (const auto at : nodes) {
+    EXPECT_THAT(
+        TestClient(*cluster, at, "main")
+            .packet({"SET a 1", "SET b 1", "INCR a", "GET b", "INCR b", "MGET a b", "PING",
+                     "INCR a", "MSET a 7 b 8", "CLIENT GETNAME", "INCR b", "INCR a",
+                     "KV.AT sequential GET a", "INCR a", "EVAL return(redis.call('get','a')) 1 a"}),
+        ElementsAre("OK", "OK", "2", R"("1")", "2", R"(["2" "2"])", "PONG", "3", "OK", "nil", "9",
+                    "8", R"("8")", "9", R"("9")"));
+  }
+}
+
+TEST_F(UnplacedScopeTest, APipelineUsesTheReplicasOfItsOwnNode) {
+  for (const auto at : nodes) {
+    EXPECT_THAT(TestClient(*cluster, at, "main").packet({"SET a 1", "KV.RECEIPT SET b 1"}).back(),
+                testing::AllOf(StartsWith("[OK "), testing::Not(HasSubstr("forwarded-to"))));
+  }
+}
+
+TEST_F(UnplacedScopeTest, ThePartitionsOfAPipelineOverlap) {
+  constexpr Duration kRoundTrip = 100ms;
+  set_delays(kRoundTrip / 2);
+  std::vector<std::string> lines(40);
+  std::ranges::generate(lines,
+                        [i = 0]() mutable { return fmt::format("INCR {}", "abcd"[i++ % 4]); });
+  TestClient client(*cluster, 1, "main");
+  const auto began = cluster->now().mono;
+  EXPECT_EQ(client.packet(lines).back(), "10");
+  // Two for the first command, and two for all others.
+  EXPECT_LE((cluster->now().mono - began) / kRoundTrip, 4);
+}
+
 }  // namespace
 
 }  // namespace kvorum::node::partition_scope_test
