@@ -91,8 +91,11 @@ void ForwardedRequest::divert(const Deps& deps, Session& connection, Pending& pe
       routed.may_redirect || pending.filter != nullptr) {
     return;
   }
-  if (const auto& terms = static_cast<const DataRequest&>(routed).terms();
-      suits_local_lane(connection, terms, is_read)) {
+  const auto& terms = static_cast<const DataRequest&>(routed).terms();
+  // Such reads overlap without lanes (OrderedRead::may_follow).
+  const bool joins_reads = is_read && is_linearizable(terms.met) && connection.only_reads &&
+                           connection.started > 0 && connection.started == connection.queue.size();
+  if (!joins_reads && suits_local_lane(connection, terms, is_read)) {
     pending.request = make_pooled<ForwardedRequest>(deps.sessions.pool(), deps, terms,
                                                     std::move(pending.request));
     pending.charge.add(sizeof(ForwardedRequest));
