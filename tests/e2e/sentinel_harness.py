@@ -135,16 +135,17 @@ class ClientProcess:
 
 
 class Writer(ClientProcess):
-    """A client process that increments the key `name` until it is closed."""
+    """A client process that increments a key, by default `name`, until it is closed."""
 
-    def __init__(self, cluster: SentinelCluster, name: str, setup: str = "") -> None:
-        interpreter, file, loop = CLIENTS[name]
+    def __init__(self, cluster: SentinelCluster, name: str, setup: str = "", key: str = "",
+                 loop: str = "") -> None:
+        interpreter, file, plain_loop = CLIENTS[name]
         if not setup:
             setup = re.search(rf"### Sentinel: {name}\n\n```\w+\n(.*?)```", PAGE.read_text(),
                               re.S)[1]
             setup = re.sub(r"\b263(79|80|81)\b",
                            lambda port: str(cluster.sentinel_port(int(port[0]) - 26378)), setup)
         folder = pathlib.Path(tempfile.mkdtemp(dir=cluster.dir))
-        (folder / file).write_text(setup + loop)
+        (folder / file).write_text(setup + (loop or plain_loop))
         (folder / "node_modules").symlink_to(os.path.join(node_clients(), "node_modules"))
-        super().__init__(name, [interpreter, file, name], folder)
+        super().__init__(key or name, [interpreter, file, key or name], folder)

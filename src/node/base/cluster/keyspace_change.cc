@@ -153,6 +153,11 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
     if (found != nullptr) {
       return fail(ErrorCode::kGeneric, "keyspace '{}' already exists", found->name);
     }
+    if (const auto& master = deps_.runtime.options().sentinel_name;
+        keyspace_.name.starts_with(master + ".")) {
+      return fail(ErrorCode::kGeneric, "names that begin with '{}.' are Sentinel's names of zones",
+                  master);
+    }
     if (table.keyspaces.size() >= kMaxKeyspaces) {
       return fail(ErrorCode::kGeneric, "the cluster has reached the limit of {} keyspaces",
                   table.keyspaces.size());

@@ -12,12 +12,6 @@
 namespace kvorum::node {
 namespace {
 
-std::vector<NodeId> active_in_zone(const MemberList& list, const std::string& zone) {
-  auto nodes = list.in_state(MemberState::kActive);
-  std::erase_if(nodes, [&](NodeId node) { return list.find(node)->zone != zone; });
-  return nodes;
-}
-
 const char* why_leaders_are_away(const Membership& membership, const std::string& zone) {
   const auto nodes = active_in_zone(membership.list(), zone);
   if (nodes.empty()) {
@@ -31,6 +25,12 @@ const char* why_leaders_are_away(const Membership& membership, const std::string
 }
 
 }  // namespace
+
+std::vector<NodeId> active_in_zone(const MemberList& list, const std::string& zone) {
+  auto nodes = list.in_state(MemberState::kActive);
+  std::erase_if(nodes, [&](NodeId node) { return list.find(node)->zone != zone; });
+  return nodes;
+}
 
 Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list) {
   std::set<std::string> known;

@@ -14,6 +14,8 @@ namespace kvorum::node {
 // Returns 0 if no leader is known.
 using LeaderLookup = std::function<NodeId(PartitionId)>;
 
+std::vector<NodeId> active_in_zone(const MemberList& list, const std::string& zone);
+
 // Whether CREATE or ALTER may store the keyspace's preference.
 Result<void> check_leader_zones(const Keyspace& keyspace, const MemberList& list);
 

@@ -82,7 +82,7 @@ void SentinelEvents::announce_changes() {
   for (const auto node : membership_.nodes()) {
     announce_node(node);
   }
-  announce_keyspaces();
+  announce_others();
   if (previous == current) {
     return announce_switches();
   }
@@ -95,12 +95,11 @@ void SentinelEvents::announce_changes() {
   begin_switch(runtime_.options().sentinel_name, previous);
 }
 
-void SentinelEvents::announce_keyspaces() {
-  if (announced_keyspaces_ == primary_.of_keyspaces()) {
+void SentinelEvents::announce_others() {
+  if (announced_others_ == primary_.others()) {
     return;
   }
-  for (const auto& [name, previous] :
-       std::exchange(announced_keyspaces_, primary_.of_keyspaces())) {
+  for (const auto& [name, previous] : std::exchange(announced_others_, primary_.others())) {
     if (const auto current = primary_.node(name); current && current != previous) {
       begin_switch(name, previous);
     }
@@ -110,7 +109,11 @@ void SentinelEvents::announce_keyspaces() {
 void SentinelEvents::begin_switch(const Bytes& name, NodeId from) {
   pending_switches_.try_emplace(name, Switch{from, {}}).first->second.at = runtime_.now().mono;
   // node-redis reacts to this event, and not to +switch-master.
-  for (const auto node : primary_.replicas(name)) {
+  auto replicas = primary_.replicas(name);
+  if (replicas.empty()) {
+    replicas.push_back(from);
+  }
+  for (const auto node : replicas) {
     publish("+slave", instance(node, name, primary_.node(name)));
   }
 }

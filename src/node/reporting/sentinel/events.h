@@ -63,7 +63,7 @@ class SentinelEvents {
   void confirm(ConnId conn, ByteView action, std::optional<ByteView> name, std::size_t count);
   void publish(ByteView channel, const EventText& text, Instant happened = Instant::max());
   void announce_switches();
-  void announce_keyspaces();
+  void announce_others();
   void begin_switch(const Bytes& name, NodeId from);
   void announce_node(NodeId node);
   // Sentinel's notation for an instance in an event.
@@ -78,7 +78,7 @@ class SentinelEvents {
   std::map<ConnId, Subscriber> subscribers_;
   std::map<ConnId, Charge> charges_;  // of the subscribers
   NodeId announced_primary_;
-  Primary::ByName announced_keyspaces_;
+  Primary::ByName announced_others_;
   std::map<Bytes, Switch> pending_switches_;  // by master name
   std::map<NodeId, Announced> announced_;
 };

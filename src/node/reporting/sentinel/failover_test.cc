@@ -5,6 +5,7 @@
 #include "node/base/cluster/test_metadata.h"
 #include "node/reporting/sentinel/departure.h"
 #include "node/reporting/sentinel/sentinel_port.h"
+#include "node/reporting/sentinel/stand_in.h"
 #include "node/reporting/sentinel/stranded_clients.h"
 
 namespace kvorum::node::failover_test {
@@ -19,6 +20,7 @@ struct ConfiguredCluster : ClusterFixture {
   ConfiguredCluster() {
     options.sentinel_port = 26379;
     options.sentinel_name = "m";
+    options.resp_port = 7001;
     for (const auto node : options.members) {
       options.addresses[node] = {"h" + std::to_string(node.value()), 7001};
     }
@@ -49,6 +51,7 @@ struct FailoverTest : ConfiguredCluster {
       events.announce_changes();
       port.wake_waiting();
       stranded.check();
+      stand_in.check();
       departure.advance();
       pipeline.advance_woken();
       pipeline.cancel_overdue();
@@ -86,6 +89,7 @@ struct FailoverTest : ConfiguredCluster {
   SentinelCommand command{runtime, cluster, monitor, primary};
   SentinelPort port{{runtime, sessions, auth.authorizer, monitor, primary, events, command}};
   StrandedClients stranded{runtime, sessions, cluster.keyspaces, monitor, primary};
+  StandIn stand_in{runtime, sessions, pipeline, monitor, primary};
   Departure departure{runtime, sessions, pipeline, cluster.membership, monitor, primary};
 };
 
@@ -94,6 +98,122 @@ TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {
   ask_for_primary();
   run(100ms);
   EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])"));
+}
+
+// Each node is a zone: 1 is `us`, 2 is `eu` and 3 is `ap`. `m` has leaders=eu,us.
+struct ZoneTest : FailoverTest {
+  void SetUp() override {
+    const auto zone = [](std::uint32_t node) {
+      return MasterName{.zone = {NodeId(node)}, .preferred = {{NodeId(node)}}};
+    };
+    primary.set_names({{"m", {.preferred = {{NodeId(2)}, {NodeId(1)}}}},
+                       {"m.us", zone(1)},
+                       {"m.eu", zone(2)},
+                       {"m.ap", zone(3)}});
+    connections.local_address = "h1:7001";
+    FailoverTest::SetUp();
+  }
+  void lose_eu() {
+    peers.erase(2);
+    run(2s);
+  }
+  void regain_eu(Duration time) {
+    peers[2] = NodeHealth::kReady;
+    run(time);
+  }
+};
+
+TEST_F(ZoneTest, ANameExistsOnceAClientHasAskedForIt) {
+  EXPECT_THAT(primary.names(), ElementsAre("m"));
+  send({"SENTINEL", "get-master-addr-by-name", "m.ap"});
+  send({"SENTINEL", "get-master-addr-by-name", "m.sa"});
+  run(1s);
+  EXPECT_THAT(received(), ElementsAre(R"(["h3" "7001"])", "nil"));
+  EXPECT_EQ(meta.machine().get(Primary::kOthersKey), "1 m.ap:3");
+  EXPECT_FALSE(primary.is_primary(NodeId(1)));
+}
+
+TEST_F(ZoneTest, MastersListsEveryZone) {
+  send({"SENTINEL", "masters"});
+  run(1s);
+  EXPECT_THAT(received(), ElementsAre(testing::AllOf(HasSubstr(R"("m.ap" "ip" "h3")"),
+                                                     HasSubstr(R"("m.eu" "ip" "h2")"),
+                                                     HasSubstr(R"("m.us" "ip" "h1")"))));
+}
+
+TEST_F(ZoneTest, NamesReturnOnceTheirZoneHasBeenReadyWithoutABreak) {
+  primary.on_lookup("m.eu");
+  run(1s);
+  lose_eu();
+  EXPECT_EQ(primary.node(), NodeId(1)) << "the second zone of leaders=";
+  EXPECT_EQ(primary.node("m.eu"), NodeId(3)) << "the leader";
+  regain_eu(20s);
+  lose_eu();
+  regain_eu(10s);
+  peers[2] = NodeHealth::kRecovering;
+  run(500ms);
+  regain_eu(19s);
+  EXPECT_FALSE(primary.is_primary(NodeId(2)));
+  run(2s);
+  EXPECT_EQ(primary.node(), NodeId(2));
+  EXPECT_EQ(primary.node("m.eu"), NodeId(2));
+}
+
+TEST_F(ZoneTest, AManualFailoverLastsForTheSameTime) {
+  run(40s);
+  ASSERT_TRUE(primary.fail_over("m"));
+  run(29s);
+  EXPECT_EQ(primary.node(), NodeId(1));
+  run(2s);
+  EXPECT_EQ(primary.node(), NodeId(2));
+}
+
+TEST_F(ZoneTest, AStandInClosesItsNewConnectionsOutsideTransactions) {
+  ask_for_primary();
+  lose_eu();
+  const auto idle = open_session().id;
+  auto& in_transaction = open_session();
+  in_transaction.transaction.state = Transaction::State::kOpen;
+  regain_eu(29s);
+  EXPECT_THAT(connections.closed, IsEmpty());
+  run(4s);
+  EXPECT_THAT(connections.closed, ElementsAre(idle));
+  in_transaction.transaction = {};
+  run(100ms);
+  EXPECT_THAT(connections.closed, ElementsAre(idle, in_transaction.id));
+}
+
+TEST_F(ZoneTest, AStandInAnswersWhatItHasBegunAndRunsNothingLater) {
+  ask_for_primary();
+  lose_eu();
+  regain_eu(29s);
+  auto& busy = open_session();
+  struct Slow final : Request {
+    explicit Slow(const bool& is_done) : done(is_done) { timeout = kNoTimeout; }
+    bool ready(Session&) override { return done; }
+    void reply(Session&) override {}
+    const bool& done;
+  };
+  bool done = false;
+  pipeline.enqueue(busy, {std::make_unique<Slow>(done), now().mono}, {});
+  run(4s);
+  pipeline.enqueue(
+      busy, {std::make_unique<Refusal>(sessions, Error{ErrorCode::kGeneric, "later"}), now().mono},
+      {});
+  EXPECT_THAT(connections.closed, IsEmpty());
+  done = true;
+  runtime.wake(busy.id);
+  run(10s);
+  EXPECT_THAT(connections.closed, ElementsAre(busy.id));
+  EXPECT_THAT(connections.replies[busy.id], IsEmpty());
+}
+
+TEST_F(ZoneTest, AStandInClosesNothingUnlessSentinelIsInUse) {
+  lose_eu();
+  open_session();
+  regain_eu(40s);
+  EXPECT_EQ(primary.node(), NodeId(2));
+  EXPECT_THAT(connections.closed, IsEmpty());
 }
 
 TEST_F(FailoverTest, AcceptsTheNamesOfValkey) {

@@ -30,6 +30,7 @@ FailoverModule::FailoverModule(const Deps& deps)
       command_(deps.runtime, deps.cluster, monitor_, primary_),
       port_({deps.runtime, deps.sessions, deps.authorizer, monitor_, primary_, events_, command_}),
       stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
+      stand_in_(deps.runtime, deps.sessions, deps.pipeline, monitor_, primary_),
       departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
                  primary_) {
   deps.cluster.query_router.add<Heartbeat>(*this);
@@ -77,7 +78,8 @@ void FailoverModule::drain() {
   if (monitor_.is_active() && (changed_ || monitor_.is_send_due())) {
     changed_ = false;
     if (std::exchange(has_new_metadata_, false)) {
-      primary_.set_holders(holders());
+      primary_.set_names(
+          master_names(deps_.runtime.options().sentinel_name, deps_.cluster, deps_.groups));
     }
     primary_.refresh(main_leader());
     monitor_.set_state(deps_.readiness.state(true) == status::Condition::kReady,
@@ -87,19 +89,9 @@ void FailoverModule::drain() {
     events_.announce_changes();
     port_.wake_waiting();
     stranded_.check();
+    stand_in_.check();
   }
   departure_.advance();
-}
-
-// The configured master name stands for `main`, unless another placed keyspace has that name.
-Primary::Holders FailoverModule::holders() const {
-  Primary::Holders all;
-  for (const auto* keyspace : deps_.cluster.metadata.placed_keyspaces()) {
-    const auto& name =
-        keyspace->id == KeyspaceId() ? deps_.runtime.options().sentinel_name : keyspace->name;
-    all[name] = deps_.groups.residents(*keyspace);
-  }
-  return all;
 }
 
 NodeId FailoverModule::main_leader() const {

@@ -1,4 +1,4 @@
-// Builds and drives the parts of failover/.
+// Builds and drives the parts of sentinel/.
 #pragma once
 
 #include <functional>
@@ -13,6 +13,7 @@
 #include "node/reporting/sentinel/primary.h"
 #include "node/reporting/sentinel/sentinel_command.h"
 #include "node/reporting/sentinel/sentinel_port.h"
+#include "node/reporting/sentinel/stand_in.h"
 #include "node/reporting/sentinel/stranded_clients.h"
 #include "node/reporting/stats/readiness.h"
 
@@ -51,7 +52,6 @@ class FailoverModule {
 
  private:
   NodeId main_leader() const;
-  Primary::Holders holders() const;
 
   Deps deps_;
   NodeMonitor monitor_;
@@ -60,6 +60,7 @@ class FailoverModule {
   SentinelCommand command_;
   SentinelPort port_;
   StrandedClients stranded_;
+  StandIn stand_in_;
   Departure departure_;
   bool changed_ = false;
   bool has_new_metadata_ = true;

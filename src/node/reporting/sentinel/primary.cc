@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/parse.h"
@@ -15,33 +17,44 @@ NodeId Primary::node(ByteView name) const {
   if (name == default_name()) {
     return node_;
   }
-  const auto found = of_keyspaces_.find(name);
-  return found != of_keyspaces_.end() && membership_.contains(found->second) ? found->second
-                                                                             : NodeId();
+  const auto found = others_.find(name);
+  return found != others_.end() && membership_.contains(found->second) ? found->second : NodeId();
+}
+
+const MasterName& Primary::describe(ByteView name) const {
+  static const MasterName kAnyNode;
+  const auto found = names_.find(name);
+  return found != names_.end() ? found->second : kAnyNode;
 }
 
 std::vector<NodeId> Primary::replicas(ByteView name) const {
-  auto nodes = membership_.nodes();
-  const auto holders = holders_.find(name);
-  std::erase_if(nodes, [&](NodeId id) {
-    return id == node(name) || (holders != holders_.end() && !has_node(holders->second, id));
-  });
+  const auto& master = describe(name);
+  auto nodes = master.is_zone() ? master.zone : membership_.nodes();
+  std::erase_if(nodes, [&](NodeId id) { return id == node(name) || !master.has_data(id); });
   return nodes;
 }
 
 std::vector<ByteView> Primary::names() const {
   std::vector<ByteView> all{default_name()};
-  for (const auto& [name, nodes] : holders_) {
-    if (name != default_name()) {
+  for (const auto& [name, master] : names_) {
+    if (name != default_name() &&
+        (!master.is_zone() || others_.contains(name) || wanted_.contains(name))) {
       all.emplace_back(name);
     }
   }
   return all;
 }
 
+void Primary::on_lookup(std::optional<ByteView> name) {
+  for (const auto& [known, master] : names_) {
+    if (master.is_zone() && name.value_or(known) == known && !others_.contains(known)) {
+      wanted_.insert(known);
+    }
+  }
+}
+
 bool Primary::is_primary(NodeId id) const {
-  return id == node_ ||
-         std::ranges::any_of(holders_, [&](const auto& one) { return node(one.first) == id; });
+  return std::ranges::any_of(names(), [&](ByteView name) { return node(name) == id; });
 }
 
 bool Primary::is_usable(NodeId id) const {
@@ -54,24 +67,43 @@ bool Primary::is_confirmed(ByteView name, std::uint64_t round) const {
   return is_usable(id) && monitor_.confirms(id, round) && monitor_.majority_confirms(round);
 }
 
-NodeId Primary::ready_holder(ByteView name, NodeId excluded, const ByName& assigned) const {
-  const auto holders = holders_.find(name);
-  auto ready = holders == holders_.end() ? std::vector<NodeId>() : holders->second;
+NodeId Primary::successor(ByteView name, const ByName& assigned) const {
+  const auto& master = describe(name);
+  auto ready = membership_.nodes();
   std::erase_if(ready, [&](NodeId id) {
-    return id == excluded || monitor_.health(id) != NodeHealth::kReady;
+    return id == node(name) || monitor_.health(id) != NodeHealth::kReady;
   });
-  const auto rank = [&](NodeId id) {
-    return std::pair(name != default_name() || id != preferred_,
-                     std::ranges::count(assigned, id, &ByName::value_type::second));
+  const bool serves_main = name == default_name() || master.is_zone();
+  const auto order = [&](NodeId id) {
+    return std::tuple(!master.has_data(id), master.rank(id), !serves_main || id != preferred_,
+                      std::ranges::count(assigned, id, &ByName::value_type::second));
   };
-  return ready.empty() ? NodeId() : std::ranges::min(ready, {}, rank);
+  return ready.empty() ? NodeId() : std::ranges::min(ready, {}, order);
 }
 
 bool Primary::needs_successor(ByteView name) const {
   const auto id = node(name);
-  const auto holders = holders_.find(name);
-  return !is_usable(id) || (holders != holders_.end() && !has_node(holders->second, id) &&
-                            ready_holder(name, id, {}));
+  const auto& master = describe(name);
+  const auto is_better = [&](const auto& other) {
+    const auto& [node, since] = other;
+    return monitor_.health(node) == NodeHealth::kReady && master.has_data(node) &&
+           (!master.has_data(id) ||
+            (master.rank(node) < master.rank(id) && runtime_.now().mono - since >= kReturnDelay));
+  };
+  return !is_usable(id) || std::ranges::any_of(ready_since_, is_better);
+}
+
+// An election, such as the one that brings the leader back, is no interruption.
+void Primary::note_readiness() {
+  std::erase_if(ready_since_, [this](const auto& one) {
+    return !membership_.contains(one.first) ||
+           monitor_.health(one.first) >= NodeHealth::kUnavailable;
+  });
+  for (const auto node : membership_.nodes()) {
+    if (monitor_.health(node) == NodeHealth::kReady) {
+      ready_since_.try_emplace(node, runtime_.now().mono);
+    }
+  }
 }
 
 NodeId Primary::alternative_to(NodeId excluded) const {
@@ -87,7 +119,7 @@ NodeId Primary::alternative_to(NodeId excluded) const {
 
 void Primary::refresh(NodeId preferred) {
   preferred_ = preferred;
-  refresh_keyspaces();
+  refresh_others();
   const auto stored = meta_.machine().get(kKey);
   if (!stored || *stored == record_) {
     return;
@@ -95,6 +127,7 @@ void Primary::refresh(NodeId preferred) {
   record_ = *stored;
   const auto blank = record_.find(' ');
   const NodeId node(parse_number<NodeId::rep>(record_.substr(blank + 1)).value_or(0));
+  ready_since_.erase(node_);
   node_ = membership_.contains(node) ? node : NodeId();
   epoch_ = parse_number<std::uint64_t>(record_.substr(0, blank)).value_or(0);
   suspicion_.reset();
@@ -102,23 +135,34 @@ void Primary::refresh(NodeId preferred) {
                fmt::format("Sentinel: node {} is the primary (epoch {})", node_.value(), epoch_));
 }
 
-void Primary::refresh_keyspaces() {
-  const auto stored = meta_.machine().get(kKeyspacesKey);
-  if (!stored || *stored == keyspaces_record_) {
+void Primary::refresh_others() {
+  const auto stored = meta_.machine().get(kOthersKey);
+  if (!stored || *stored == others_record_) {
     return;
   }
-  keyspaces_record_ = *stored;
-  ByteView rest = keyspaces_record_;
-  keyspaces_epoch_ = parse_number<std::uint64_t>(take_until(rest, ' ')).value_or(0);
-  of_keyspaces_.clear();
+  others_record_ = *stored;
+  ByteView rest = others_record_;
+  others_epoch_ = parse_number<std::uint64_t>(take_until(rest, ' ')).value_or(0);
+  const auto before = std::exchange(others_, {});
   while (!rest.empty()) {
     const Bytes name(take_until(rest, ':'));
-    of_keyspaces_[name] = NodeId(parse_number<NodeId::rep>(take_until(rest, ' ')).value_or(0));
+    others_[name] = NodeId(parse_number<NodeId::rep>(take_until(rest, ' ')).value_or(0));
+    wanted_.erase(name);
+  }
+  for (const auto& [name, id] : before) {
+    if (node(name) != id) {
+      ready_since_.erase(id);
+    }
   }
   suspicion_.reset();
 }
 
 void Primary::supervise() {
+  note_readiness();
+  std::erase_if(wanted_, [this](const Bytes& name) { return !names_.contains(name); });
+  if (!wanted_.empty() && !monitor_.is_isolated() && replace({wanted_.begin(), wanted_.end()})) {
+    return;
+  }
   auto replaced = names();
   std::erase_if(replaced, [this](ByteView name) { return !needs_successor(name); });
   if (replaced.empty()) {
@@ -138,23 +182,24 @@ void Primary::supervise() {
 }
 
 Result<void> Primary::fail_over(ByteView name) {
-  if (ready_holder(name, NodeId(), {}) && !ready_holder(name, node(name), {})) {
+  const auto& master = describe(name);
+  if (master.holders && master.has_data(node(name)) &&
+      monitor_.health(node(name)) == NodeHealth::kReady && !master.has_data(successor(name, {}))) {
     return fail(ErrorCode::kGeneric, "no other node with a replica is ready to become the primary");
   }
   return replace({name});
 }
 
 Result<void> Primary::replace(const std::vector<ByteView>& replaced) {
-  auto next = of_keyspaces_;
-  std::erase_if(next, [this](const auto& one) { return !holders_.contains(one.first); });
+  auto next = others_;
+  std::erase_if(next, [this](const auto& one) { return !names_.contains(one.first); });
   auto next_default = node_;
   for (const auto name : replaced) {
-    const auto holder = ready_holder(name, node(name), next);
-    const auto successor = holder ? holder : alternative_to(node(name));
-    if (!successor) {
+    const auto chosen = successor(name, next);
+    if (!chosen) {
       return fail(ErrorCode::kGeneric, "no other node is ready to become the primary");
     }
-    (name == default_name() ? next_default : next[Bytes(name)]) = successor;
+    (name == default_name() ? next_default : next[Bytes(name)]) = chosen;
   }
   if (meta_.has_proposals()) {
     return fail(ErrorCode::kBusy, "a failover or another cluster change is in progress");
@@ -162,12 +207,12 @@ Result<void> Primary::replace(const std::vector<ByteView>& replaced) {
   if (next_default != node_) {
     propose(kKey, record_, fmt::format("{} {}", epoch_ + 1, next_default.value()));
   }
-  if (next != of_keyspaces_) {
-    auto record = std::to_string(keyspaces_epoch_ + 1);
+  if (next != others_) {
+    auto record = std::to_string(others_epoch_ + 1);
     for (const auto& [name, id] : next) {
       record += fmt::format(" {}:{}", name, id.value());
     }
-    propose(kKeyspacesKey, keyspaces_record_, record);
+    propose(kOthersKey, others_record_, record);
   }
   return {};
 }

@@ -78,16 +78,26 @@ bool SentinelCommand::needs_primary(Args args) const {
          (!subcommand->takes_name || primary_.has_name(args[2]));
 }
 
-// MASTERS waits through the failover of any keyspace, because redis-py looks its name up there.
+void SentinelCommand::on_lookup(Args args) {
+  primary_.on_lookup(args.size() > 2 ? std::optional(args[2]) : std::nullopt);
+}
+
+// In the reply to MASTERS, which must not take a round trip to the farthest zone.
+bool SentinelCommand::is_listed(ByteView name, std::uint64_t round) const {
+  return primary_.describe(name).is_zone()
+             ? primary_.is_usable(primary_.node(name)) && monitor_.majority_confirms(round)
+             : primary_.is_confirmed(name, round);
+}
+
+// MASTERS waits through the failover of any name, because redis-py looks its name up there.
 bool SentinelCommand::can_reply(Args args, std::uint64_t round) const {
   if (args.size() > 2) {
     return primary_.is_confirmed(args[2], round);
   }
   return std::ranges::all_of(primary_.names(), [&](ByteView name) {
     const auto node = primary_.node(name);
-    return primary_.is_confirmed(name, round) ||
-           (name != runtime_.options().sentinel_name && !primary_.is_usable(node) &&
-            !primary_.alternative_to(node));
+    return is_listed(name, round) || (name != runtime_.options().sentinel_name &&
+                                      !primary_.is_usable(node) && !primary_.alternative_to(node));
   });
 }
 
@@ -106,19 +116,16 @@ void SentinelCommand::run(const ClientView& view, Args args, std::optional<std::
   if (subcommand->name == "myid") {
     return reply.bulk(sentinel_id(options.cluster, options.self));
   }
-  const auto is_unconfirmed = [&](ByteView name) {
-    return !round || !primary_.is_confirmed(name, *round);
-  };
   if (subcommand->name == "masters") {
     auto names = primary_.names();
-    std::erase_if(names, is_unconfirmed);
+    std::erase_if(names, [&](ByteView name) { return !round || !is_listed(name, *round); });
     reply.array(names.size());
     for (const auto name : names) {
       write(master(view, name), reply);
     }
     return;
   }
-  const bool confirmed = !is_unconfirmed(args[2]);
+  const bool confirmed = round && primary_.is_confirmed(args[2], *round);
   if (subcommand->name == "get-master-addr-by-name" && !confirmed) {
     return reply.nil_array();
   }

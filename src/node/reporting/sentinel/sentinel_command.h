@@ -27,6 +27,7 @@ class SentinelCommand {
   }
   // Whether the reply depends on a confirmed primary.
   bool needs_primary(Args args) const;
+  void on_lookup(Args args);
   // Whether each primary that the reply waits for has answered that probe.
   bool can_reply(Args args, std::uint64_t round) const;
   void run(const ClientView& view, Args args, std::optional<std::uint64_t> round,
@@ -36,6 +37,7 @@ class SentinelCommand {
  private:
   using Fields = std::vector<std::pair<ByteView, std::string>>;
 
+  bool is_listed(ByteView name, std::uint64_t round) const;
   // The subcommands that take the master's name.
   void run_named(const ClientView& view, ByteView subcommand, ByteView name, bool confirmed,
                  ReplyWriter& reply);

@@ -44,6 +44,7 @@ class SentinelPort::PortRequest final : public Request {
       round_ = deps.monitor.next_round();
       deps.monitor.probe();
       deps.monitor.on_client();
+      deps.command.on_lookup(args);
     }
   }
 
@@ -106,8 +107,9 @@ Result<void> SentinelPort::check(Session& session, Args args) {
   if (session.login.user != nullptr && !fails_over) {
     return {};
   }
-  // The clients of any database may use the configured master name. The others name keyspaces.
-  const bool names_keyspace = args.size() > 2 && args[2] != deps_.runtime.options().sentinel_name;
+  // The clients of any database may use the configured master name, and those of zones.
+  const bool names_keyspace = args.size() > 2 && args[2] != deps_.runtime.options().sentinel_name &&
+                              !deps_.primary.describe(args[2]).is_zone();
   const ByteView lead[] = {"KV.LEAD", names_keyspace ? args[2] : kAllDatabases};
   return deps_.authorizer.authorize(session, *parse(Args(lead).first(1), {}), lead).map([&] {
     deps_.authorizer.audit(session, Handler::kKvLead, args);

@@ -1,0 +1,95 @@
+#include "node/reporting/sentinel/stand_in.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "node/base/session/connection_state.h"
+
+namespace kvorum::node {
+namespace {
+
+// Closes the connection once the requests ahead of it are answered. It never ends, so that those
+// behind it have no effect, and their client can safely send them to the next node.
+class CloseGate final : public Request {
+ public:
+  explicit CloseGate(Connections& connections) : Request(Kind::kGate), connections_(connections) {
+    timeout = kNoTimeout;
+  }
+  bool ready(Session& session) override {
+    connections_.close_after_replies(session.id);
+    return false;
+  }
+  void reply(Session&) override {}
+
+ private:
+  Connections& connections_;
+};
+
+}  // namespace
+
+void StandIn::check() {
+  follow_names();
+  // The clients that follow +switch-master go first, because ioredis must not get that event during
+  // a lookup. Meanwhile, those that were sent here at the last moment arrive.
+  const auto is_due = [this](const Term& term) {
+    return runtime_.now().mono >= term.ended + monitor_.down_after();
+  };
+  for (const auto& term : returned_) {
+    if (is_due(term)) {
+      select_clients(term);
+    }
+  }
+  std::erase_if(returned_, is_due);
+  std::erase_if(leaving_, [this](ConnId conn) { return close(conn); });
+}
+
+void StandIn::follow_names() {
+  const auto self = runtime_.self();
+  const auto now = runtime_.now().mono;
+  for (const auto name : primary_.names()) {
+    if (primary_.node(name) == self) {
+      held_since_.emplace(name, now);
+    }
+  }
+  std::erase_if(held_since_, [&](const auto& held) {
+    const auto& master = primary_.describe(held.first);
+    const auto next = primary_.node(held.first);
+    if (master.rank(next) < master.rank(self) && monitor_.has_clients()) {
+      returned_.push_back({held.second, now});
+    }
+    return next != self;
+  });
+}
+
+void StandIn::select_clients(const Term& term) {
+  const auto data_port = fmt::format(":{}", runtime_.options().resp_port);
+  const auto clients = sessions_.select([&](const Session& one) {
+    return one.since >= term.began &&
+           sessions_.connections().socket(one.id).local_address.ends_with(data_port);
+  });
+  for (const auto* session : clients) {
+    leaving_.insert(session->id);
+  }
+  if (!clients.empty()) {
+    runtime_.log(LogLevel::kInfo,
+                 fmt::format("Sentinel: a preferred node is the primary again; closing {} "
+                             "connections so that their clients return to it",
+                             clients.size()));
+  }
+}
+
+bool StandIn::close(ConnId conn) {
+  auto* const session = sessions_.find(conn);
+  if (session == nullptr) {
+    return true;
+  }
+  if (has_unsettled_state(*session) || session->settings > 0) {
+    return false;
+  }
+  pipeline_.enqueue(
+      *session, {std::make_unique<CloseGate>(sessions_.connections()), runtime_.now().mono}, {});
+  return true;
+}
+
+}  // namespace kvorum::node
