@@ -55,7 +55,7 @@ TEST_F(GroupCommitTest, WaitsBrieflyForAnsweredClientsIfOthersHaveCome) {
   const auto done = kStart + 2ms;
   finish(3, done);
   submit(2);
-  EXPECT_EQ(commit_.next_start(done, kUsual), done + 500us);
+  EXPECT_EQ(commit_.next_start(done, kUsual), done + std::chrono::microseconds(500));
   submit(1);
   EXPECT_TRUE(may_start(done));
 }

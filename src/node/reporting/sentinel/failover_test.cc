@@ -3,6 +3,7 @@
 
 #include "node/base/auth/module.h"
 #include "node/base/cluster/test_metadata.h"
+#include "node/base/session/immediate.h"
 #include "node/reporting/sentinel/departure.h"
 #include "node/reporting/sentinel/sentinel_port.h"
 #include "node/reporting/sentinel/stand_in.h"
