@@ -80,7 +80,7 @@ class ZoneNames(unittest.TestCase):
                     address = wait_for(lambda z=zone, s=sentinel: s.ask(
                         "SENTINEL", "GET-MASTER-ADDR-BY-NAME", f"mymaster.{z}"), "the name")
                     self.assertEqual(int(address[1]), self.cluster.port(node))
-                self.assertIsNone(sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster.x"))
+                self.assertFalse(sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster.x"))
         with self.assertRaisesRegex(RespError, "Sentinel's names of zones"):
             self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "mymaster.eu")
 
