@@ -64,6 +64,8 @@ class Front {
 
   // The connection ends once what was written so far is sent.
   virtual bool finished() const { return false; }
+  // The node ends the connection, and sends no further reply.
+  virtual void on_closing() {}
 
   // RESP's version, 2 or 3, from the next reply on.
   virtual void set_protocol(int) {}

@@ -55,6 +55,20 @@ using Words = std::vector<Bytes>;  // a command for the node
 // What comes next: commands whose replies are all awaited, or the end.
 using Step = std::variant<std::vector<Words>, HttpResponse>;
 
+// Null if there is none.
+inline const Error* first_error(std::span<const ReplyTree::Taken> replies) {
+  for (const auto& one : replies) {
+    if (one.error) {
+      return &*one.error;
+    }
+  }
+  return nullptr;
+}
+
+// Of limit=, in listings and watches.
+inline constexpr std::size_t kDefaultPageItems = 100;
+inline constexpr std::size_t kMaxPageItems = 1000;
+
 // What a request asks of the keyspace and the level, from its query or its fields.
 struct Ask {
   Bytes keyspace = "main";
@@ -94,6 +108,10 @@ class Exchange {
   virtual std::size_t held() const { return 0; }
   // Everything it asks the node, it asks with its first step.
   virtual bool one_step() const { return true; }
+  // Its steps consist of reads, which the node should get at once so that they share a round trip.
+  virtual bool batches_reads() const { return false; }
+  // Its current step is a read that waits for a change.
+  virtual bool blocks() const { return false; }
 
  protected:
   // The command at the level asked for.
@@ -130,9 +148,22 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
 // For Kvorum-Receipt: "asked=quorum; met=w=2,r=2; ...", without the context and the token, which
 // have headers of their own.
 Bytes receipt_text(const Receipt& receipt, const Marks& marks);
-// /v1/kv/{key} and /v1/kv (http_kv.cc, http_list.cc).
+
+// For feed=, in watches and listings (http_watch.cc).
+// Makes the level linearizable if the request names none. A level that can return stale data is an
+// error: a listing could then be older than its position.
+Result<void> require_current_level(Ask& ask);
+// The commands whose replies feed_position() takes.
+std::vector<Words> feed_queries(const Ask& ask, const Bytes& feed);
+// The ID of the feed's newest entry, or an error unless the feed reports every change of the keys
+// with that prefix. Without a prefix, the feed's own prefixes are enough.
+Result<Bytes> feed_position(std::span<const ReplyTree::Taken> replies, ByteView feed,
+                            std::optional<ByteView> prefix);
+
+// /v1/kv/{key}, /v1/kv and /v1/watch (http_kv.cc, http_list.cc, http_watch.cc).
 Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options);
 Routed list_exchange(const HttpRequest& request, const HttpTarget& target);
+Routed watch_exchange(const HttpRequest& request, const HttpTarget& target);
 // The older system's forms (http_older.cc).
 Routed older_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options);
 // /v1/status, /metrics, /healthz, /readyz (http_admin.cc).

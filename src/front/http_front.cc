@@ -50,6 +50,27 @@ void HttpFront::expire() {
   ended_ = true;
 }
 
+// A watch gets a response, because HTTP clients do not reconnect by themselves.
+void HttpFront::on_closing() {
+  if (pending_.empty() || !pending_.front().exchange || !pending_.front().exchange->blocks()) {
+    return;
+  }
+  ended_ = pending_.front().framing.close = true;
+  step(pending_.front(),
+       error_response(503, "ERR",
+                      "the node ended the wait, for example because it has no leader: repeat the "
+                      "request at any node"));
+}
+
+bool HttpFront::continues_read() const {
+  if (pending_.empty()) {
+    return false;
+  }
+  const auto& last = pending_.back();
+  return !last.preparing && last.sent > 0 && last.sent < last.commands.size() &&
+         last.exchange->batches_reads();
+}
+
 bool HttpFront::refuse_above(std::size_t bytes, const Error& error) {
   if (ended_ || !parser_.within_body() || parser_.request().body.size() <= bytes) {
     return false;
@@ -357,10 +378,8 @@ void HttpFront::take(ReplyTree::Taken reply) {
   if (pending.selects && !answers[pending.logs_in ? 1 : 0].error) {
     keyspace_ = ask.keyspace;
   }
-  for (const auto& answer : answers) {
-    if (answer.error) {
-      return step(pending, error_response(*answer.error));
-    }
+  if (const auto* error = first_error(answers)) {
+    return step(pending, error_response(*error));
   }
   step(pending, pending.repeated.empty() ? pending.exchange->begin()
                                          : Step(std::exchange(pending.repeated, {})));

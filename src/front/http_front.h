@@ -25,6 +25,7 @@ class HttpFront final : public Front {
   void keep() override;
   Status next() override;
   std::span<const ByteView> args() const override { return args_; }
+  bool continues_read() const override;
   const Error& error() const override { return no_error_; }
   ReplyWriter& writer() override { return replies_; }
   std::uint64_t replies() const override { return replies_.replies(); }
@@ -36,6 +37,7 @@ class HttpFront final : public Front {
   bool refuse_incomplete(const Error& error) override;
   Duration patience() const override;
   void expire() override;
+  void on_closing() override;
   void on_passwords_changed() override { login_in_doubt_ = true; }
   void reject_pipeline(const Error& error) override;
 

@@ -1,4 +1,4 @@
-// GET /v1/keys.
+// GET /v1/keys, and how a listing reads its values.
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -134,6 +134,28 @@ TEST_F(KeyList, RejectsBadParameters) {
   EXPECT_EQ(get("?cursor=x")["code"], "ERR");
   EXPECT_EQ(get("?prefix=a")["code"], "ERR");
   EXPECT_TRUE(node_.asked().empty());
+}
+
+TEST(HttpListing, TheValuesOfAPageAreOneBatchOfReads) {
+  const HttpOptions options;
+  Bytes out;
+  HttpFront front(options, out);
+  front.feed("GET /v1/kv HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  ASSERT_EQ(front.next(), Front::Status::kRequest);
+  EXPECT_FALSE(front.continues_read());
+  auto& reply = front.writer();
+  reply.array(2);
+  reply.array(2);
+  reply.nil();
+  reply.array(3);
+  for (const auto* key : {"a", "b", "c"}) {
+    reply.bulk(key);
+  }
+  reply.receipt({}, {});
+  for (const bool continues : {true, true, false}) {
+    ASSERT_EQ(front.next(), Front::Status::kRequest);
+    EXPECT_EQ(front.continues_read(), continues);
+  }
 }
 
 }  // namespace

@@ -166,10 +166,8 @@ class KvExchange final : public Exchange {
 
   // Without conflict=merge there is no KEEPTTL, so the write gets the expiry time that was read.
   Step on_quorum_expiry(const std::vector<ReplyTree::Taken>& replies) {
-    for (const auto& one : replies) {
-      if (one.error) {
-        return error_response(*one.error);
-      }
+    if (const auto* error = first_error(replies)) {
+      return error_response(*error);
     }
     if (receipt_->merges) {
       return write_with({"KEEPTTL"});

@@ -1,100 +1,163 @@
-// Keys by prefix, page by page: GET /v1/kv.
+// A range of keys in byte order, page by page: GET /v1/kv.
+#include <algorithm>
+
+#include "base/checksum.h"
 #include "base/parse.h"
-#include "front/http_scan.h"
+#include "front/api_json.h"
+#include "front/http_range.h"
 #include "front/json_value.h"
 
 namespace kvorum::front {
 namespace {
 
-using wire::Reply;
+// "k", a checksum, and the key in Base64 for URLs (RFC 4648, 5). It is never a number.
+Bytes encode_list_cursor(ByteView key) {
+  auto text = base64(key);
+  std::erase(text, '=');
+  std::ranges::replace(text, '+', '-');
+  std::ranges::replace(text, '/', '_');
+  return fmt::format("k{:08x}{}", static_cast<std::uint32_t>(checksum(key)), text);
+}
 
-constexpr std::size_t kDefaultLimit = 100;
-constexpr std::size_t kMaxLimit = 1000;
+Result<Bytes> decode_list_cursor(ByteView cursor) {
+  if (parse_number<std::uint64_t>(cursor)) {
+    return fail(ErrorCode::kInvalidCursor,
+                "numeric cursors are from an earlier release: start again without a cursor");
+  }
+  Bytes text(cursor.substr(std::min(cursor.size(), encode_list_cursor({}).size())));
+  std::ranges::replace(text, '-', '+');
+  std::ranges::replace(text, '_', '/');
+  text.append((4 - text.size() % 4) % 4, '=');
+  auto key = from_base64(text);
+  if (!key || encode_list_cursor(*key) != cursor) {
+    return fail(ErrorCode::kInvalidCursor, "invalid cursor: pass that of the previous page");
+  }
+  return std::move(*key);
+}
 
-// SCANs until the page is full, then reads its values. The node's cursor is the page's: good at
-// any node, and as long as the keyspace lives.
-class ListExchange final : public ScanExchange {
+// The options of KV.RANGE. An empty bound is no bound, and the cursor 0 is the first page.
+Result<Words> parse_list_range(const HttpTarget& target) {
+  const auto limit = target.number("limit", 1, kMaxPageItems, kDefaultPageItems);
+  if (!limit) {
+    return tl::unexpected(limit.error());
+  }
+  Words options{"COUNT", std::to_string(*limit)};
+  auto from = target.text("from");
+  const auto before = target.text("before");
+  if (!before.empty() && from > before) {
+    return fail(ErrorCode::kGeneric, "invalid range: from is greater than before");
+  }
+  if (const auto* cursor = target.find("cursor"); cursor != nullptr && *cursor != "0") {
+    const auto after = decode_list_cursor(*cursor);
+    if (!after) {
+      return tl::unexpected(after.error());
+    }
+    if (*after < from || (!before.empty() && *after > before)) {
+      return fail(ErrorCode::kInvalidCursor, "invalid cursor: it is outside the range");
+    }
+    options.insert(options.end(), {"AFTER", *after});
+    from = {};
+  }
+  for (const auto& [option, key] :
+       {std::pair{"PREFIX", target.text("prefix")}, {"FROM", from}, {"BEFORE", before}}) {
+    if (!key.empty()) {
+      options.insert(options.end(), {option, Bytes(key)});
+    }
+  }
+  return options;
+}
+
+class ListExchange final : public RangeExchange {
  public:
-  ListExchange(Ask ask, ByteView prefix, Bytes cursor, std::size_t limit, bool values)
-      : ScanExchange(std::move(ask), prefix),
-        cursor_(std::move(cursor)),
-        limit_(limit),
-        values_(values) {}
+  ListExchange(Ask ask, Words range, bool has_values)
+      : RangeExchange(std::move(ask)), range_(std::move(range)), has_values_(has_values) {}
 
-  Step begin() override { return scan(cursor_); }
+  // Before begin().
+  void add_position(Bytes feed, ByteView prefix) {
+    feed_ = std::move(feed);
+    prefix_ = prefix;
+  }
+
+  // The position is read first, so a watch from it can repeat a change, but misses none.
+  Step begin() override {
+    auto commands = feed_ ? feed_queries(ask(), *feed_) : std::vector<Words>();
+    commands.push_back(range_command(range_));
+    return commands;
+  }
+
+  Step answered(std::vector<ReplyTree::Taken> replies) override {
+    if (feed_ && position_.empty()) {
+      auto position = feed_position(replies, *feed_, prefix_);
+      if (!position) {
+        return error_response(position.error());
+      }
+      position_ = std::move(*position);
+    }
+    return RangeExchange::answered(std::move(replies));
+  }
 
  private:
-  Step scanned(Bytes cursor, std::vector<Reply> found) override {
-    // A wide step that found too many is done again, no wider than the page's rest.
-    if (keys_.size() + found.size() > limit_ && !last_) {
-      last_ = true;
-      return scan(cursor_, limit_ - keys_.size());
+  Step on_page(std::optional<Bytes> cursor) override {
+    if (cursor) {
+      cursor_ = encode_list_cursor(*cursor);
     }
-    for (auto& key : found) {
-      keys_.push_back(std::move(key.text));
+    if (feed_) {
+      std::erase(keys_, *feed_);  // it reports no changes of itself
     }
-    cursor_ = std::move(cursor);
-    last_ = last_ || keys_.size() >= limit_ || cursor_ == "0";
-    if (!last_) {
-      return scan(cursor_);
-    }
-    return keys_.empty() || !values_ ? told({}) : read();
+    return keys_.empty() || !has_values_ ? on_values({}) : read_values();
   }
 
-  HttpResponse told(const std::vector<ReplyTree::Taken>& values) const override {
-    Bytes body = "{\"items\":[";
-    const char* comma = "";
-    for (std::size_t i = 0; i < keys_.size(); ++i) {
-      if (values_ && values[i].reply.is_nil()) {
-        continue;  // deleted in between
+  HttpResponse on_values(const std::vector<ReplyTree::Taken>& values) const override {
+    return object_response(200, [&](JsonWriter& json) {
+      json.key("items").begin_array();
+      for (std::size_t i = 0; i < keys_.size(); ++i) {
+        if (has_values_ && values[i].reply.is_nil()) {
+          continue;  // deleted in between
+        }
+        json.begin_object().raw(json_field("key", keys_[i]));
+        if (has_values_) {
+          json.raw(json_value(values[i].reply));
+        }
+        json.end_object();
       }
-      body.append(comma).append("{").append(json_field("key", keys_[i]));
-      if (values_) {
-        body.append(",").append(json_value(values[i].reply));
+      json.end_array().member("cursor", cursor_);
+      if (feed_) {
+        json.member("position", position_);
       }
-      body.append("}");
-      comma = ",";
-    }
-    body += "],\"cursor\":";
-    body += cursor_ == "0" ? "null" : json_text(cursor_);
-    return json_response(200, body + "}\n");
+    });
   }
 
-  Bytes cursor_;
-  std::size_t limit_;
-  bool values_;
-  bool last_ = false;  // the step under way ends the page
+  Words range_;
+  bool has_values_;
+  std::optional<Bytes> feed_;
+  Bytes prefix_;
+  Bytes position_;
+  std::optional<Bytes> cursor_;  // of the next page
 };
 
 }  // namespace
 
 Routed list_exchange(const HttpRequest& request, const HttpTarget& target) {
-  constexpr ByteView kQuery[] = {"prefix", "limit", "cursor", "values"};
+  constexpr ByteView kQuery[] = {"prefix", "from", "before", "limit", "cursor", "values", "feed"};
   auto ask = parse_ask(request, target, kQuery);
-  if (!ask) {
-    return error_response(ask.error());
-  }
-  std::size_t limit = kDefaultLimit;
-  if (const auto* text = target.find("limit")) {
-    const auto number = parse_number<std::size_t>(*text);
-    if (!number || *number == 0 || *number > kMaxLimit) {
-      return error_response(400, "ERR",
-                            fmt::format("limit must be a number from 1 to {}", kMaxLimit));
-    }
-    limit = *number;
-  }
-  const auto* cursor = target.find("cursor");
-  if (cursor != nullptr && !parse_number<std::uint64_t>(*cursor)) {
-    return error_response(Error{ErrorCode::kInvalidCursor, {}});
+  auto range = parse_list_range(target);
+  if (!ask || !range) {
+    return error_response(ask ? range.error() : ask.error());
   }
   const auto* values = target.find("values");
   if (values != nullptr && *values != "true" && *values != "false") {
     return error_response(400, "ERR", "values must be true or false");
   }
-  const auto* prefix = target.find("prefix");
-  return std::make_unique<ListExchange>(std::move(*ask), prefix == nullptr ? Bytes() : *prefix,
-                                        cursor == nullptr ? "0" : *cursor, limit,
-                                        values == nullptr || *values == "true");
+  const auto* feed = target.find("feed");
+  if (const auto level = feed != nullptr ? require_current_level(*ask) : Result<void>(); !level) {
+    return error_response(level.error());
+  }
+  auto exchange = std::make_unique<ListExchange>(std::move(*ask), std::move(*range),
+                                                 values == nullptr || *values == "true");
+  if (feed != nullptr) {
+    exchange->add_position(*feed, target.text("prefix"));
+  }
+  return exchange;
 }
 
 }  // namespace kvorum::front

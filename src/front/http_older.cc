@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "base/text_in.h"
 #include "base/utf8.h"
-#include "front/http_scan.h"
+#include "front/http_range.h"
 #include "front/json_body.h"
 #include "front/json_value.h"
 
@@ -66,35 +66,37 @@ class OlderExchange final : public Exchange {
 };
 
 // All pairs whose keys begin with the same parts, parts ending at colons.
-class PrefixExchange final : public ScanExchange {
+class PrefixExchange final : public RangeExchange {
  public:
   PrefixExchange(Ask ask, Bytes prefix)
-      : ScanExchange(std::move(ask), prefix), prefix_(std::move(prefix)) {}
+      : RangeExchange(std::move(ask)), prefix_(std::move(prefix)) {}
 
-  Step begin() override { return scan("0"); }
+  Step begin() override { return page({}); }
 
  private:
-  Step scanned(Bytes cursor, std::vector<Reply> found) override {
-    for (auto& key : found) {
-      if (key.text == prefix_ || key.text.starts_with(prefix_ + ':')) {
-        keys_.push_back(std::move(key.text));
-      }
-    }
+  // ';' follows ':'.
+  Step page(Words options) const {
+    options.insert(options.end(), {"PREFIX", prefix_, "BEFORE", prefix_ + ';', "COUNT", "2048"});
+    return std::vector<Words>{range_command(std::move(options))};
+  }
+
+  Step on_page(std::optional<Bytes> cursor) override {
+    std::erase_if(keys_, [this](const Bytes& key) {
+      return key.size() > prefix_.size() && key[prefix_.size()] != ':';
+    });
     if (keys_.size() > kMaxPairs) {
       return error_response(
           400, "ERR",
           fmt::format("more than {} pairs: page through them with /v1/kv?prefix=", kMaxPairs));
     }
-    if (cursor != "0") {
-      return scan(cursor);
+    if (cursor) {
+      const auto next_part = prefix_ + ':';
+      return page(*cursor < next_part ? Words{"FROM", next_part} : Words{"AFTER", *cursor});
     }
-    // A SCAN may tell a key twice.
-    std::sort(keys_.begin(), keys_.end());
-    keys_.erase(std::unique(keys_.begin(), keys_.end()), keys_.end());
-    return keys_.empty() ? Step(nothing()) : read();
+    return keys_.empty() ? Step(nothing()) : read_values();
   }
 
-  HttpResponse told(const std::vector<ReplyTree::Taken>& values) const override {
+  HttpResponse on_values(const std::vector<ReplyTree::Taken>& values) const override {
     Bytes body = "{";
     for (std::size_t i = 0; i < keys_.size(); ++i) {
       const auto& reply = values[i].reply;

@@ -6,6 +6,7 @@
 
 #include "base/shown_text.h"
 #include "base/utf8.h"
+#include "front/api_json.h"
 #include "front/http_target.h"
 
 namespace kvorum::front {
@@ -37,6 +38,8 @@ const char* reason(unsigned status) {
       return "Request Timeout";
     case 409:
       return "Conflict";
+    case 410:
+      return "Gone";
     case 412:
       return "Precondition Failed";
     case 413:
@@ -68,6 +71,8 @@ unsigned status_of(ErrorCode code) {
       return 404;
     case ErrorCode::kSiblings:
       return 409;
+    case ErrorCode::kGap:
+      return 410;
     case ErrorCode::kTooLong:
       return 413;
     case ErrorCode::kNoLeader:
@@ -166,8 +171,11 @@ std::string json_text(ByteView text) {
 }
 
 std::string json_field(ByteView name, ByteView bytes) {
-  return is_utf8(bytes) ? fmt::format("\"{}\":{}", name, json_text(bytes))
-                        : fmt::format("\"{}_base64\":\"{}\"", name, base64(bytes));
+  std::string out;
+  out.reserve(name.size() + bytes.size() + sizeof(R"("":"")"));
+  auto json = api_json(out);
+  is_utf8(bytes) ? json.member(name, bytes) : json.member(Bytes(name) + "_base64", base64(bytes));
+  return out;
 }
 
 }  // namespace kvorum::front

@@ -22,6 +22,7 @@ const std::vector<Path>& paths() {
   static const std::vector<Path> kPaths = {
       {"/v1/kv/", {Method::kGet, Method::kPut, Method::kDelete}, true, false, true},
       {"/v1/kv", {Method::kGet}},
+      {"/v1/watch", {Method::kGet}},
       {"/v1/status", {Method::kGet}, false, true},
       {"/v1/advice", {Method::kGet}, false, true},
       {"/v1/cluster", {Method::kGet}, false, true, true},
@@ -137,6 +138,9 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   }
   if (path.path == "/v1/kv") {
     return list_exchange(request, target);
+  }
+  if (path.path == "/v1/watch") {
+    return watch_exchange(request, target);
   }
   if (path.path == "/v1/advice") {
     return advice_exchange(target);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/parse.h"
 #include "base/percent.h"
 
 namespace kvorum::front {
@@ -13,6 +14,21 @@ const Bytes* HttpTarget::find(ByteView name) const {
   const auto at = std::find_if(query.begin(), query.end(),
                                [name](const auto& pair) { return pair.first == name; });
   return at == query.end() ? nullptr : &at->second;
+}
+
+ByteView HttpTarget::text(ByteView name) const {
+  const auto* value = find(name);
+  return value == nullptr ? ByteView() : ByteView(*value);
+}
+
+Result<std::size_t> HttpTarget::number(ByteView name, std::size_t min, std::size_t max,
+                                       std::size_t if_absent) const {
+  const auto* value = find(name);
+  const auto parsed = value == nullptr ? if_absent : parse_number<std::size_t>(*value);
+  if (!parsed || *parsed < min || *parsed > max) {
+    return fail(ErrorCode::kGeneric, "{} must be a number from {} to {}", name, min, max);
+  }
+  return *parsed;
 }
 
 Result<HttpTarget> parse_target(ByteView target) {

@@ -19,6 +19,10 @@ struct HttpTarget {
 
   // Null: not asked. A name that comes twice is refused by parse_target().
   const Bytes* find(ByteView name) const;
+  // Empty if the parameter is absent.
+  ByteView text(ByteView name) const;
+  Result<std::size_t> number(ByteView name, std::size_t min, std::size_t max,
+                             std::size_t if_absent) const;
 };
 
 // kGeneric, one line, for bad percent-encoding and repeated names. An absolute target

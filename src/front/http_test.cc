@@ -6,7 +6,6 @@
 
 #include "front/http_front.h"
 #include "front/http_origin.h"
-#include "front/http_scan.h"
 #include "front/test_client.h"
 #include "health/status_reply.h"
 #include "model/levels/level.h"
@@ -38,9 +37,6 @@ class Rows {
       } else if (request[0] == "KV.AT" && request[1] == "strong") {
         return reply.error({ErrorCode::kLevel, "unknown level 'strong'"});
       }
-    }
-    if (request[0] == "KV.LISTING") {
-      request.erase(request.begin());
     }
     receipt = receipt && receipts;
     if (receipt) {
@@ -85,8 +81,8 @@ class Rows {
       return reply.error(*std::exchange(failure, std::nullopt));
     }
     version_ = 0;
-    if (name == "SCAN") {
-      return scan(request, reply);
+    if (name == "KV.RANGE") {
+      return range(request, reply);
     }
     const auto row = rows.find(request[1]);
     if (name == "KV.GET") {
@@ -111,23 +107,22 @@ class Rows {
     reply.status("OK");
   }
 
-  // Cursors are numbers of rows.
-  void scan(const Request& request, ReplyWriter& reply) const {
-    const auto from = std::stoul(request[1]);
-    const auto count = std::stoul(request[5]);
-    auto prefix = request[3].substr(0, request[3].size() - 1);
-    prefix.erase(std::remove(prefix.begin(), prefix.end(), '\\'), prefix.end());
-    std::vector<Bytes> found;
-    std::size_t at = 0;
-    for (const auto& row : rows) {
-      const bool now = at >= from && at < from + count;
-      if (now && row.first.starts_with(prefix)) {
-        found.push_back(row.first);
-      }
-      ++at;
+  void range(const Request& request, ReplyWriter& reply) const {
+    std::map<Bytes, Bytes> options{{"BEFORE", "\xff"}};
+    for (std::size_t i = 1; i < request.size(); i += 2) {
+      options[request[i]] = request.at(i + 1);
     }
+    std::vector<Bytes> found;
+    for (auto at = rows.lower_bound(options["FROM"]); at != rows.lower_bound(options["BEFORE"]);
+         ++at) {
+      if (at->first.starts_with(options["PREFIX"]) && at->first > options["AFTER"]) {
+        found.push_back(at->first);
+      }
+    }
+    const auto count = std::stoul(options["COUNT"]);
     reply.array(2);
-    reply.bulk(from + count >= rows.size() ? "0" : std::to_string(from + count));
+    found.size() > count ? reply.bulk(found[count - 1]) : reply.nil();
+    found.resize(std::min(found.size(), count));
     reply.array(found.size());
     for (const auto& key : found) {
       reply.bulk(key);
@@ -290,7 +285,6 @@ TEST_F(Http, ListsKeysByPrefixPageByPage) {
   EXPECT_EQ(body(ask("GET /v1/kv?prefix=oth&values=false")),
             "{\"items\":[{\"key\":\"other\"}],\"cursor\":null}\n");
   EXPECT_EQ(body(ask("GET /v1/kv?prefix=none")), "{\"items\":[],\"cursor\":null}\n");
-  EXPECT_EQ(prefix_pattern("a*[b]\\"), "a\\*\\[b\\]\\\\*");
 }
 
 TEST_F(Http, OlderForms) {

@@ -57,7 +57,10 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
   void on_passwords_changed() { front_->on_passwords_changed(); }
-  void close_after_replies() { closing_ = true; }
+  void close_after_replies() {
+    closing_ = true;
+    front_->on_closing();
+  }
   void cut() { cut_ = true; }  // with the next flush()
 
   // Client memory (client_session_memory.cc).

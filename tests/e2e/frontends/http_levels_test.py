@@ -46,7 +46,7 @@ class LevelTest(HttpTest):
             self.assertGreaterEqual(int(page.receipt()["replicas"]), replicas)
             keys += [item["key"] for item in page.json()["items"]]
             cursor = page.json()["cursor"]
-        return sorted(keys)
+        return keys
 
 
 class IsolatedNode(LevelTest):
@@ -64,6 +64,7 @@ class IsolatedNode(LevelTest):
                     url = path.replace("{key}", key) + "?"
                     url += f"key={key}&" if not path.startswith("/v1/") else ""
                     url += f"prefix={key}&values=false&" if path == "/v1/kv" else ""
+                    url += "feed=changes&" if path == "/v1/watch" else ""
                     yield path, method.upper(), url, body
 
     def test_no_route_answers_below_its_level(self):

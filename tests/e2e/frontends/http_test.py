@@ -285,7 +285,7 @@ class Lists(HttpTest):
             self.assertTrue(all(item["key"] == f"odd:{item['value']}" for item in items))
             keys += [item["key"] for item in items]
             cursor, pages = page.json()["cursor"], pages + 1
-        self.assertEqual(sorted(keys), sorted(f"odd:{i}" for i in range(1, 300, 2)))
+        self.assertEqual(keys, sorted(f"odd:{i}" for i in range(1, 300, 2)))
         pairs = self.ask(2, "GET", "/get-prefix?key=even").json()
         self.assertEqual(pairs, {f"even:{i}": str(i) for i in range(0, 300, 2)})
 

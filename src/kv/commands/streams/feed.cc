@@ -124,7 +124,9 @@ Result<void> create_feed(const Command& command, Table& table, Version version, 
     return {};
   }
   if (table.feed() != nullptr) {
-    return fail(ErrorCode::kGeneric, "there is already a feed for these keys: '{}'",
+    return fail(ErrorCode::kGeneric,
+                "there is already a feed for these keys, '{}', and there can be only one feed per "
+                "partition",
                 printable(table.feed()->key));
   }
   if (table.find(key) != nullptr) {
