@@ -1,15 +1,19 @@
 // etcd_load: closed-loop load on etcd 3.4 for bench/peers.py, which builds it:
 // GO111MODULE=off GOPATH=/usr/share/gocode go build etcd_load.go (Debian: golang-go, golang-etcd-server-dev).
 // usage: etcd_load -ep HOST:PORT -op put|lget|sget -c CLIENTS -s SECONDS   (lget linearizable, sget serializable: may be stale)
+// -op page reads the 100 keys that start with config:, and -op http-page does so at a kvorum node's HTTP port.
 // With -watch HOST:PORT, the latency of a put ends when a watcher at that member gets its event.
 // Prints operations a second, p50 and p99 in milliseconds.
 package main
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand"
+	"net/http"
 	"os"
 	"sort"
 	"strings"
@@ -21,10 +25,30 @@ import (
 
 const conns = 8 // shared by the clients, as etcd's own benchmark does
 
+const pageKeys = 100
+
 var (
-	op   = flag.String("op", "put", "put, lget or sget")
-	keys = flag.Int("r", 100000, "different keys")
+	endpoint = flag.String("ep", "127.0.0.1:2379", "the member to ask")
+	op       = flag.String("op", "put", "put, lget, sget, page or http-page")
+	keys     = flag.Int("r", 100000, "different keys")
 )
+
+func checkPage(values int) error {
+	if values != pageKeys {
+		return fmt.Errorf("the page has %d values", values)
+	}
+	return nil
+}
+
+func httpPage() error {
+	response, err := http.Get(fmt.Sprintf("http://%s/v1/kv?prefix=config:&limit=%d", *endpoint, pageKeys))
+	check(err)
+	defer response.Body.Close()
+	body := bytes.NewBuffer(make([]byte, 0, response.ContentLength+bytes.MinRead))
+	_, err = io.Copy(body, response.Body)
+	check(err)
+	return checkPage(bytes.Count(body.Bytes(), []byte(`"value":`)))
+}
 
 func operation(client *clientv3.Client, key, value string) error {
 	var err error
@@ -35,8 +59,14 @@ func operation(client *clientv3.Client, key, value string) error {
 		_, err = client.Get(context.Background(), key)
 	case "sget":
 		_, err = client.Get(context.Background(), key, clientv3.WithSerializable())
+	case "page":
+		page, err := client.Get(context.Background(), "config:", clientv3.WithPrefix(), clientv3.WithLimit(pageKeys))
+		check(err)
+		return checkPage(len(page.Kvs))
+	case "http-page":
+		return httpPage()
 	default:
-		err = fmt.Errorf("-op %s: there are put, lget and sget", *op)
+		err = fmt.Errorf("unknown -op %s", *op)
 	}
 	return err
 }
@@ -94,7 +124,6 @@ func watched(writer, watcher *clientv3.Client, value string, pause time.Duration
 }
 
 func main() {
-	endpoint := flag.String("ep", "127.0.0.1:2379", "the member to ask")
 	clients := flag.Int("c", 64, "clients, one operation outstanding each")
 	seconds := flag.Float64("s", 5, "how long")
 	size := flag.Int("d", 64, "bytes of a value")
@@ -103,7 +132,8 @@ func main() {
 	flag.Parse()
 
 	connections := make([]*clientv3.Client, conns)
-	for i := range connections {
+	http.DefaultTransport = &http.Transport{MaxIdleConnsPerHost: *clients}
+	for i := 0; i < conns && *op != "http-page"; i++ {
 		connections[i] = connect(*endpoint)
 	}
 	took := make([][]float64, *clients)
