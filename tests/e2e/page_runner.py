@@ -154,7 +154,8 @@ class PageRunner:
                 line = f": >{log}; {found[1]} >{log} 2>&1 & terminal{found[2]}=$!"
             elif found := CTRL_C.match(line):
                 line = f"kill $terminal{found[1]} && wait $terminal{found[1]}"
-                if terminals.get(found[1], "").startswith("redis-cli"):  # the signal kills it
+                # The signal kills these.
+                if terminals.get(found[1], "").startswith(("redis-cli", "node elect")):
                     line += f" 2>/dev/null; test $? = {128 + signal.SIGTERM}"
             code, output = self.run_line(line)
             if code != 0 or FAILED.search(output):

@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "course_for
 
 import lab  # noqa: E402, F401  first: it tells Python where the other modules are
 import pages  # noqa: E402
-from harness import ClusterTest, free_base_port  # noqa: E402
+from harness import ClusterTest, free_base_port, node_clients  # noqa: E402
 from page_runner import ROOT, PageRunner, cluster_ports  # noqa: E402
 
 
@@ -45,13 +45,15 @@ class Guides(ClusterTest):
         "developing/audit.md": 2,
         "developing/queues.md": 5,
         "developing/pubsub.md": 12,
-        "developing/http.md": 10,
-        "developing/feeds.md": 19,
+        "developing/http.md": 12,
+        "developing/feeds.md": 8,
+        "developing/coordination.md": 16,
     }
 
     def test_one_after_the_other_on_the_same_cluster(self):
         # Debian's Python is the one that sees python3-redis.
         self.enterContext(mock.patch.dict(os.environ, PATH=f"/usr/bin:{os.environ['PATH']}"))
+        os.symlink(f"{node_clients()}/node_modules", f"{self.cluster.dir}/node_modules")
         with PageRunner(self.cluster.dir, self.cluster.base, {}) as reader:
             for name, outcomes in self.outcomes.items():
                 with self.subTest(name):
