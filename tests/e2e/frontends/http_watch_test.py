@@ -206,6 +206,28 @@ class Watches(WatchTest):
             self.assert_refused(path, 403, "permission", {"Authorization": "Bearer other:pw"})
 
 
+class WithoutReplica(WatchTest):
+    nodes = 4
+
+    def test_list_then_watch(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "placed", "ordered")
+        wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "placed", "replicas=3"),
+                 "the placement")
+
+        def forwards(node):
+            answer = self.ask(node, "PUT", "/v1/kv/old?keyspace=placed", b"v")
+            return answer.status == 204 and "forwarded-to" in answer.receipt()
+        node = wait_for(lambda: next(filter(forwards, range(1, 5)), None), "a node that forwards")
+        client = self.enterContext(self.cluster.connect(node))
+        client.ask("SELECT", "placed")
+        client.ask("KV.FEED", "CREATE", "changes")
+        page = self.get("/v1/kv?keyspace=placed&feed=changes", node)
+        self.assertEqual(page["items"], [{"key": "old", "value": "v"}])
+        read = self.blocked_watch(node, f"keyspace=placed&after={page['position']}")
+        client.ask("SET", "new", "v")
+        self.assertEqual([event["key"] for event in read()[1]["events"]], ["new"])
+
+
 class Replay(WatchTest):
     def setUp(self):
         super().setUp()
