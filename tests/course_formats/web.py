@@ -2,7 +2,7 @@
 
 import json
 
-from pages import quiz_test
+from manual import quiz_test
 from harness import wait_for
 from frontends.http_test import ask
 from lab import must, row
