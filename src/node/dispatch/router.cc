@@ -45,11 +45,13 @@ bool has_other_routes(const Session& session, const Keyspace& keyspace) {
          KVORUM_MUTANT(kDividedWithoutScope);
 }
 
-// For a command whose destination is a lane. Only a remote lane can follow a replica that moves.
-// A pipeline that has needed one keeps to them, because each change of type costs a round trip.
+// For a command whose destination is a lane. Only a remote lane can follow a replica that moves, or
+// pass a receipt to another protocol. A pipeline that has needed one keeps to them, because each
+// change of type costs a round trip.
 bool takes_local_lane(const Session& session, const Keyspace& keyspace, const Command& command,
                       const Terms& terms) {
   return !keyspace.is_placed() && session.door != Door::kCluster && has_plain_route(command) &&
+         !terms.with_receipt &&
          ForwardedRequest::suits_local_lane(session, terms, !is_write(command.op)) &&
          !ForwardedRequest::follows_remote_lane(session);
 }

@@ -252,6 +252,17 @@ class ThreeBytes(FrontsTest):
         self.assertIn("variable x = 2", self.log(2))  # what this node has
 
 
+class PartitionedFronts(FrontsTest):
+    extra = ("--memcached", "--partitions", "4")
+
+    def test_pipelined_reads_keep_their_flags(self):
+        wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition"),
+                 "the scope")
+        self.assertEqual(
+            self.memcached(1, b"set a 7 0 1\r\nx\r\nset b 8 0 1\r\ny\r\nget a\r\nget b\r\n"),
+            b"STORED\r\nSTORED\r\nVALUE a 7 1\r\nx\r\nEND\r\nVALUE b 8 1\r\ny\r\nEND\r\n")
+
+
 class LeaderlessFronts(FrontsTest):
     extra = ("--memcached", "--three-byte", "--level", "eventual")
 

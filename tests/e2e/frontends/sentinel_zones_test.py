@@ -84,6 +84,16 @@ class ZoneNames(unittest.TestCase):
         with self.assertRaisesRegex(RespError, "Sentinel's names of zones"):
             self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "mymaster.eu")
 
+    def test_a_stand_in_closes_a_blocked_client(self):
+        wait_for(lambda: self.cluster.primary() == 1, "the preferred zone", RETURN_SECONDS)
+        self.cluster.crash(1)
+        wait_for(lambda: self.cluster.primary(others(1)) == 2, "the stand-in")
+        with self.cluster.connect(2, timeout=2 * RETURN_SECONDS) as worker:
+            self.cluster.revive(1)
+            with self.assertRaisesRegex(OSError, "connection closed"):
+                worker.ask("BLPOP", "jobs", 0)
+        self.assertEqual(self.cluster.primary(), 1)
+
     def test_applications_return_to_their_region(self):
         homes = {"mymaster": 1, **{f"mymaster.{zone}": node for node, zone in ZONES.items()}}
         writers = {self.start(library, master): home

@@ -197,7 +197,7 @@ TEST_F(ZoneTest, AStandInAnswersWhatItHasBegunAndRunsNothingLater) {
   };
   bool done = false;
   pipeline.enqueue(busy, {std::make_unique<Slow>(done), now().mono}, {});
-  run(4s);
+  run(7s);
   pipeline.enqueue(
       busy, {std::make_unique<Refusal>(sessions, Error{ErrorCode::kGeneric, "later"}), now().mono},
       {});
@@ -207,6 +207,16 @@ TEST_F(ZoneTest, AStandInAnswersWhatItHasBegunAndRunsNothingLater) {
   run(10s);
   EXPECT_THAT(connections.closed, ElementsAre(busy.id));
   EXPECT_THAT(connections.replies[busy.id], IsEmpty());
+}
+
+TEST_F(ZoneTest, AnIsolatedNodeOfAZoneKeepsTheClientsThatChoseALevel) {
+  send({"SENTINEL", "masters"});
+  run(1s);
+  auto& direct = open_session();
+  direct.read_level = Level{};
+  peers.clear();
+  run(2s);
+  EXPECT_THAT(connections.closed, ElementsAre(session.id, client.id));
 }
 
 TEST_F(ZoneTest, AStandInClosesNothingUnlessSentinelIsInUse) {

@@ -86,15 +86,21 @@ bool Primary::needs_successor(ByteView name) const {
   const auto& master = describe(name);
   const auto is_better = [&](const auto& other) {
     const auto& [node, since] = other;
-    return monitor_.health(node) == NodeHealth::kReady && master.has_data(node) &&
-           (!master.has_data(id) ||
-            (master.rank(node) < master.rank(id) && runtime_.now().mono - since >= kReturnDelay));
+    if (monitor_.health(node) != NodeHealth::kReady || !master.has_data(node)) {
+      return false;
+    }
+    return !master.has_data(id) ||
+           (master.rank(node) < master.rank(id) && runtime_.now().mono - since >= kReturnDelay &&
+            !left_at_.contains({Bytes(name), node}));
   };
   return !is_usable(id) || std::ranges::any_of(ready_since_, is_better);
 }
 
 // An election, such as the one that brings the leader back, is no interruption.
 void Primary::note_readiness() {
+  std::erase_if(left_at_, [this](const auto& one) {
+    return runtime_.now().mono - one.second >= kReturnDelay;
+  });
   std::erase_if(ready_since_, [this](const auto& one) {
     return !membership_.contains(one.first) ||
            monitor_.health(one.first) >= NodeHealth::kUnavailable;
@@ -127,7 +133,7 @@ void Primary::refresh(NodeId preferred) {
   record_ = *stored;
   const auto blank = record_.find(' ');
   const NodeId node(parse_number<NodeId::rep>(record_.substr(blank + 1)).value_or(0));
-  ready_since_.erase(node_);
+  left_at_[{Bytes(default_name()), node_}] = runtime_.now().mono;
   node_ = membership_.contains(node) ? node : NodeId();
   epoch_ = parse_number<std::uint64_t>(record_.substr(0, blank)).value_or(0);
   suspicion_.reset();
@@ -151,7 +157,7 @@ void Primary::refresh_others() {
   }
   for (const auto& [name, id] : before) {
     if (node(name) != id) {
-      ready_since_.erase(id);
+      left_at_[{name, id}] = runtime_.now().mono;
     }
   }
   suspicion_.reset();

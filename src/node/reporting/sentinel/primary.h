@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "node/base/cluster/membership.h"
@@ -86,8 +87,9 @@ class Primary {
   std::uint64_t others_epoch_ = 0;
   MasterNames names_;
   std::set<Bytes, std::less<>> wanted_;  // names of zones that have no primary yet
-  // Losing a name counts as a new start, or SENTINEL FAILOVER would be undone at once.
   std::map<NodeId, Instant> ready_since_;
+  // A name does not return sooner after it has left, or SENTINEL FAILOVER would be undone at once.
+  std::map<std::pair<Bytes, NodeId>, Instant> left_at_;
   NodeId preferred_;
   std::optional<Suspicion> suspicion_;
 };

@@ -9,6 +9,9 @@
 namespace kvorum::node {
 namespace {
 
+// A busy connection may be closed in the middle of a pipeline, so it first gets time to be idle.
+constexpr Duration kIdleWait = 3s;
+
 // Closes the connection once the requests ahead of it are answered. It never ends, so that those
 // behind it have no effect, and their client can safely send them to the next node.
 class CloseGate final : public Request {
@@ -41,7 +44,10 @@ void StandIn::check() {
     }
   }
   std::erase_if(returned_, is_due);
-  std::erase_if(leaving_, [this](ConnId conn) { return close(conn); });
+  std::erase_if(leaving_, [this](const auto& one) { return sessions_.find(one.first) == nullptr; });
+  for (auto& [conn, deadline] : leaving_) {
+    close(sessions_.at(conn), deadline);
+  }
 }
 
 void StandIn::follow_names() {
@@ -69,7 +75,7 @@ void StandIn::select_clients(const Term& term) {
            sessions_.connections().socket(one.id).local_address.ends_with(data_port);
   });
   for (const auto* session : clients) {
-    leaving_.insert(session->id);
+    leaving_.emplace(session->id, runtime_.now().mono + kIdleWait);
   }
   if (!clients.empty()) {
     runtime_.log(LogLevel::kInfo,
@@ -79,17 +85,17 @@ void StandIn::select_clients(const Term& term) {
   }
 }
 
-bool StandIn::close(ConnId conn) {
-  auto* const session = sessions_.find(conn);
-  if (session == nullptr) {
-    return true;
+void StandIn::close(Session& session, Instant& deadline) {
+  const auto now = runtime_.now().mono;
+  auto* const first = session.queue.empty() ? nullptr : session.queue.front().request.get();
+  // With that error, the connection is closed in place of the reply.
+  if (first != nullptr && first->is_blocking() && first->is_blocked()) {
+    first->unblock(Error{ErrorCode::kNoLeader, {}});
+  } else if (deadline != Instant::max() && (first == nullptr || now >= deadline) &&
+             !has_unsettled_state(session) && session.settings == 0) {
+    deadline = Instant::max();
+    pipeline_.enqueue(session, {std::make_unique<CloseGate>(sessions_.connections()), now}, {});
   }
-  if (has_unsettled_state(*session) || session->settings > 0) {
-    return false;
-  }
-  pipeline_.enqueue(
-      *session, {std::make_unique<CloseGate>(sessions_.connections()), runtime_.now().mono}, {});
-  return true;
 }
 
 }  // namespace kvorum::node

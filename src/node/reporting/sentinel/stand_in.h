@@ -3,7 +3,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <vector>
 
 #include "node/base/runtime.h"
@@ -34,8 +33,7 @@ class StandIn {
 
   void follow_names();
   void select_clients(const Term& term);
-  // False if it has to be tried again.
-  bool close(ConnId conn);
+  void close(Session& session, Instant& deadline);
 
   Runtime& runtime_;
   Sessions& sessions_;
@@ -44,7 +42,8 @@ class StandIn {
   const Primary& primary_;
   std::map<Bytes, Instant, std::less<>> held_since_;  // the names whose primary is this node
   std::vector<Term> returned_;
-  std::set<ConnId> leaving_;
+  // How long each may stay if it is never idle. The maximum: it closes after its open requests.
+  std::map<ConnId, Instant> leaving_;
 };
 
 }  // namespace kvorum::node

@@ -7,7 +7,12 @@ namespace kvorum::node {
 void StrandedClients::check() {
   const auto self = runtime_.self();
   const auto now = runtime_.now().mono;
-  was_advertised_ = was_advertised_ || (monitor_.has_clients() && primary_.is_primary(self));
+  for (const auto name : primary_.names()) {
+    if (monitor_.has_clients() && primary_.node(name) == self) {
+      was_advertised_ = true;
+      served_keyspace_ = served_keyspace_ || !primary_.describe(name).is_zone();
+    }
+  }
   if (!monitor_.is_isolated() &&
       (monitor_.health(self) != NodeHealth::kUnavailable || !primary_.alternative_to(self))) {
     return close_at_.reset();
@@ -33,6 +38,10 @@ void StrandedClients::check() {
 bool StrandedClients::must_move(const Session& session) const {
   if (session.door == Door::kSentinel) {
     return true;  // its client would miss the next events
+  }
+  // Perhaps no client uses the zone's name, and this one would lose a level that works here.
+  if (!served_keyspace_ && session.read_level) {
+    return false;
   }
   const auto* keyspace = keyspaces_.of(session);
   return was_advertised_ && session.door == Door::kLogin &&

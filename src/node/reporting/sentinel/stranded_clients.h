@@ -33,6 +33,7 @@ class StrandedClients {
   const NodeMonitor& monitor_;
   const Primary& primary_;
   bool was_advertised_ = false;      // clients may have been sent here
+  bool served_keyspace_ = false;     // and not only under the name of a zone
   std::optional<Instant> close_at_;  // set during an outage; the maximum once they are closed
 };
 

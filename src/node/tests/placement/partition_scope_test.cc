@@ -113,8 +113,9 @@ TEST_F(UnplacedScopeTest, LocalAndRemoteLanesKeepTheOrderOfEachKey) {
 
 TEST_F(UnplacedScopeTest, APipelineUsesTheReplicasOfItsOwnNode) {
   for (const auto at : nodes) {
-    EXPECT_THAT(TestClient(*cluster, at, "main").packet({"SET a 1", "KV.RECEIPT SET b 1"}).back(),
-                testing::AllOf(StartsWith("[OK "), testing::Not(HasSubstr("forwarded-to"))));
+    EXPECT_THAT(
+        TestClient(*cluster, at, "main").packet({"SET a 1", "SET b 1", "KV.RECEIPT"}).back(),
+        testing::AllOf(HasSubstr(R"("partition" 1 )"), testing::Not(HasSubstr("forwarded-to"))));
   }
 }
 
