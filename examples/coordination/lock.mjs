@@ -37,8 +37,7 @@ export class Lock {
 
   /** Restarts the TTL. Returns false if the lock was lost. */
   async renew() {
-    const [token] = await this.#run("renew");
-    if (token !== this.token) this.token = 0;
+    await this.#run("renew");
     return this.token !== 0;
   }
 
@@ -70,6 +69,8 @@ export class Lock {
     const sent = performance.now();
     const keys = [this.key, `${this.key}:queue`];
     const reply = await this.client.eval(SCRIPT, 2, ...keys, action, this.owner, this.ttlMs);
+    // Before the new deadline, which isHeld() must not see for a lost lock.
+    if (reply[0] !== this.token) this.token = 0;
     this.deadline = sent + SAFE_SHARE * this.ttlMs;
     return reply;
   }

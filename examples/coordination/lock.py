@@ -31,8 +31,7 @@ class Lock:
 
     def renew(self) -> bool:
         """Restarts the TTL. Returns False if the lock was lost."""
-        if self._run("renew")[0] != self.token:
-            self.token = 0
+        self._run("renew")
         return self.token != 0
 
     def release(self) -> None:
@@ -47,5 +46,7 @@ class Lock:
         sent = time.monotonic()
         token, wait_ms = self.client.eval(SCRIPT, 2, self.key, f"{self.key}:queue", action,
                                           self.owner, self.ttl_ms)
+        if token != self.token:  # before the new deadline, which is_held() must not see then
+            self.token = 0
         self.deadline = sent + SAFE_SHARE * self.ttl_ms / 1000
         return token, wait_ms

@@ -8,7 +8,9 @@
  */
 async function load(client, feed, prefix) {
   // The position comes first, so the feed can repeat a change, but misses none.
-  const [[position]] = await client.xrevrange(feed, "+", "-", "COUNT", 1);
+  const [[position, newest] = []] = await client.xrevrange(feed, "+", "-", "COUNT", 1);
+  // A dropped feed leaves its stream.
+  if (newest?.[0] !== "event" || newest[1] === "end") throw new Error(`no such feed: ${feed}`);
   const copy = new Map();
   for (let after = []; ; ) {
     const [cursor, keys] = await client.call("KV.RANGE", "PREFIX", prefix, ...after);

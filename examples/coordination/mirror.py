@@ -8,7 +8,9 @@ import redis  # type: ignore[import]
 
 def load(client: Any, feed: str, prefix: str) -> tuple[str, dict[str, str]]:
     # The position comes first, so the feed can repeat a change, but misses none.
-    [(position, _)] = client.xrevrange(feed, count=1)
+    [(position, newest)] = client.xrevrange(feed, count=1) or [("", {})]
+    if newest.get("event", "end") == "end":  # a dropped feed leaves its stream
+        raise LookupError(f"no such feed: {feed}")
     copy: dict[str, str] = {}
     after: list[str] = []
     while True:

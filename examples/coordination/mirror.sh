@@ -17,9 +17,9 @@ check() {
   fi
 }
 
-# Applies the items of a listing, or the events of a watch.
+# Applies the items of a listing, or the events of a watch. It omits what is not UTF-8.
 apply() {
-  copy=$(jq -cs 'reduce (.[1] | .items // .events)[] as $change (.[0];
+  copy=$(jq -cs 'reduce (.[1] | (.items // .events)[] | select(.key)) as $change (.[0];
     if $change.value then .[$change.key] = $change.value else del(.[$change.key]) end)' \
     <<<"$copy $1")
 }
@@ -37,7 +37,7 @@ load() {
 }
 
 # After a gap, or a put without its value, it loads the keys again.
-needs_load='.code == "GAP" or any(.events[]?; .event == "put" and .value == null)'
+needs_load='.code == "GAP" or any(.events[]?; .event == "put" and .key and .value == null)'
 load
 while :; do
   [ "$copy" = "${printed:-}" ] || echo "$copy"

@@ -85,6 +85,26 @@ class Mirrors(RecipeTest):
             for copy in copies:
                 wait_for(lambda c=copy, e=expected: c() == e, f"the copy after {command[:2]}")
 
+    def test_a_missing_or_dropped_feed_is_an_error(self):
+        for actions in ((), ("CREATE", "DROP")):
+            for action in actions:
+                self.cluster.ask(1, "KV.FEED", action, "changes")
+            for *command, cwd in (("/usr/bin/python3", "-Bc", PYTHON_MIRROR, EXAMPLES),
+                                  ("node", "--input-type=module", "-e", NODE_MIRROR,
+                                   node_clients())):
+                done = subprocess.run([*command, str(self.cluster.port(2))], cwd=cwd, text=True,
+                                      capture_output=True, timeout=60, check=False)
+                self.assertIn("no such feed: changes", done.stderr)
+
+    def test_the_shell_program_omits_binary_keys(self):
+        self.cluster.ask(1, "KV.FEED", "CREATE", "changes", "VALUES")
+        self.cluster.ask(1, "MSET", b"c:\xff", "a", "c:1", "a")
+        url = f"http://127.0.0.1:{self.cluster.port(1) + 2000}"
+        copy = self.start("./mirror.sh", url, "main", "changes", "c:")
+        wait_for(lambda: copy() == {"c:1": "a"}, "the listing")
+        self.cluster.ask(1, "MSET", b"c:\xfe", "b", "c:1", "b")
+        wait_for(lambda: copy() == {"c:1": "b"}, "the change")
+
 
 class Locks(RecipeTest):
     def await_waiters(self, count):
@@ -122,6 +142,20 @@ class Locks(RecipeTest):
         self.assertEqual((paused.is_held(), paused.renew()), (False, False))
         paused.release()
         self.assertTrue(successor.renew())
+
+    def test_a_failed_renewal_never_makes_a_lost_lock_look_held(self):
+        looks_held = []
+
+        class Observed(Lock):  # by another thread, after each assignment
+            def __setattr__(self, name, value):
+                super().__setattr__(name, value)
+                looks_held.append(self.is_held())
+
+        lock = Lock(self.client(1), "job", 600_000)
+        lock.acquire()
+        self.cluster.ask(1, "DEL", lock.key)
+        lock.deadline, lock.__class__ = 0, Observed
+        self.assertEqual((lock.renew(), set(looks_held)), (False, {False}))
 
     def contend(self, seed, holds, stop):
         """Records the token of each hold, and the first and last time at which it was held."""
