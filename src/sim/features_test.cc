@@ -102,6 +102,17 @@ TEST(FeaturesTest, MovingReplicasDisconnectNoSubscriber) {
   EXPECT_GT(run_seeds(1, "corner=moving-messages")["replicas deleted"], 0U);
 }
 
+TEST(FeaturesTest, PagesOfKeysAreCompleteWhileIndexesComeAndGo) {
+  auto counts = run_seeds(1, "corner=ranges");
+  for (const char* name :
+       {"pages with a cursor", "pages compared with KEYS", "listed keys expired"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+  EXPECT_GT(
+      run_seeds(1, "corner=ranges range_leaderless=1 range_partitions=4")["pages with a cursor"],
+      0U);
+}
+
 TEST(FeaturesTest, DividedWritesAreInterruptedByFaults) {
   auto counts = run_seeds(2, "corner=partition-scope");
   EXPECT_GT(counts["divided commands"], 0U);

@@ -59,7 +59,12 @@ class Runner {
   // Sets `failure_` if the command has passed a limit. Returns whether it may go on.
   bool within_limits();
   std::optional<Error> check_growth(const Command& command, bool uses_reserve) const;
-  std::size_t memory_bytes() const { return table_->memory_bytes() + table_->undo_bytes(); }
+  // Without the key index, which the reads of other clients may have caused.
+  std::size_t memory_bytes() const {
+    const auto& rows = table_->rows();
+    return table_->memory_bytes() + table_->undo_bytes() -
+           (rows.has_index() ? rows.index().memory_bytes() : 0);
+  }
 
   Machine::State& state_;
   Supervisor& supervisor_;

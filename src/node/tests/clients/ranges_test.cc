@@ -47,11 +47,9 @@ class Ranges : public PlacementFixture {
     at_ = cluster->wait_leader();
     return {*cluster, at_, "0"};
   }
-  const kv::Table& main_table() {
-    return cluster->node(at_).node->machine(PartitionId(1))->table();
-  }
+  const kv::Machine& machine() { return *cluster->node(at_).node->machine(PartitionId(1)); }
   std::size_t index_bytes() {
-    const auto& rows = main_table().rows();
+    const auto& rows = machine().table().rows();
     return rows.has_index() ? rows.index().memory_bytes() : 0;
   }
   void keep_old_version() {
@@ -115,7 +113,7 @@ TEST_F(Ranges, OlderNodesAreAskedForKeys) {
     return false;
   };
   expect_samples_everywhere();
-  EXPECT_THAT(TestClient(*cluster, 1, "0").packet({"MULTI", "KV.RANGE PREFIX {a}"}).back(),
+  EXPECT_THAT(TestClient(*cluster, 1, "0").packet({"MULTI", "KV.RANGE PREFIX {a}", "EXEC"}).back(),
               HasSubstr("until all nodes run this version"));
 }
 
@@ -126,8 +124,8 @@ TEST_F(Ranges, AQuorumCorrectsAStaleReplica) {
   fill(writer, "c:", 2);
   cluster->run_for(1s);
   cluster->isolate(3);
-  ASSERT_EQ(writer.ask("DEL c:0"), "1");
-  ASSERT_EQ(writer.ask("MSET c:2 v c:3 v"), "OK");
+  ASSERT_EQ(writer.ask("KV.AT quorum DEL c:0"), "1");
+  ASSERT_EQ(writer.ask("KV.AT quorum MSET c:2 v c:3 v"), "OK");
   cluster->crash(1);  // with its hints
   cluster->heal();
   EXPECT_EQ(stale.ask("KV.AT quorum KV.RANGE PREFIX c:"), R"([nil ["c:1" "c:2" "c:3"]])");
@@ -189,14 +187,14 @@ TEST_F(Ranges, TheIndexIsNoKeyMemoryAndGoesWhenIdle) {
   auto client = start_one_partition([](Options& options) { options.index_idle_timeout = 5s; });
   fill(client, "c:", 1000);
   cluster->run_for(10s);
-  const auto memory = main_table().memory_bytes();
-  const auto keys = main_table().key_bytes();
+  const auto memory = machine().memory_bytes();
+  const auto keys = machine().key_bytes();
   client.ask("KV.RANGE PREFIX c:");
-  EXPECT_GT(main_table().memory_bytes(), memory + 5000);
-  EXPECT_EQ(main_table().key_bytes(), keys);
+  EXPECT_GT(machine().memory_bytes(), memory + 5000);
+  EXPECT_EQ(machine().key_bytes(), keys);
   cluster->run_for(8s);
-  EXPECT_FALSE(main_table().rows().has_index());
-  EXPECT_EQ(main_table().memory_bytes(), memory);
+  EXPECT_FALSE(machine().table().rows().has_index());
+  EXPECT_EQ(machine().memory_bytes(), memory);
 }
 
 TEST_F(Ranges, AFullNodeKeepsASmallIndexAndFetchesNoValues) {
@@ -212,6 +210,22 @@ TEST_F(Ranges, AFullNodeKeepsASmallIndexAndFetchesNoValues) {
             fmt::format(R"([nil ["{}999"]])", prefix));
   cluster->run_for(100ms);
   EXPECT_LT(index_bytes(), 4 * KeyIndex::kMinRangeBytes);
+}
+
+TEST_F(Ranges, AScriptIsNotChargedForTheIndex) {
+  auto client = start_one_partition(
+      [](Options& options) { options.kv.command_memory_bytes = std::size_t{14} << 20; });
+  ASSERT_EQ(client.ask("KV.RANGE PREFIX c:"), "[nil []]");
+  // The script needs three times the 4 MB of its keys. Their index would exceed the limit.
+  const auto conn = cluster->connect(at_);
+  EXPECT_EQ(call(at_,
+                 {"EVAL",
+                  "for i = 1, 1000 do redis.call('SET', 'c:' .. string.rep('x', 4000) .. i, '') "
+                  "end return 1",
+                  "0"},
+                 conn),
+            "1");
+  EXPECT_GT(index_bytes(), 4'000'000U);
 }
 
 TEST_F(Ranges, RepeatedScansEndInOneStep) {
