@@ -28,8 +28,9 @@ void Raft::Core::advance_commit() {
   if (role_ != Role::kLeader) {
     return;
   }
-  const Index at =
-      limit_to_leaseholders(KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : majority_index());
+  const Index stored = KVORUM_MUTANT(kCommitAlone) ? log_.persisted() : majority_index();
+  const Index at = limit_to_leaseholders(stored);
+  note_commit_delay(at, stored);
   const bool own_term = KVORUM_MUTANT(kCommitOldTerm) || log_.term_at(at) == term_;
   if (at <= log_.commit() || !own_term) {
     return;

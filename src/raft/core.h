@@ -214,6 +214,7 @@ class Raft::Core {
 
   // grant.cc
   bool grant_lease(const Message& question);
+  void note_commit_delay(Index allowed, Index stored);
   Index limit_to_leaseholders(Index index, NodeId complete = {}) const;
   bool try_follower_lease(Instant now);
   void renew_lease();

@@ -13,7 +13,8 @@ bool Raft::Core::grant_lease(const Message& question) {
   const Peer* peer = find_peer(question.from);
   const bool is_settled = config_index() <= log_.commit() || KVORUM_MUTANT(kGrantInConfigChange);
   if (peer == nullptr || !config().follower_leases || !knows_commit() || !is_settled ||
-      !Leaseholders::keeps_up(peer->match, log_, now_.wall)) {
+      !Leaseholders::keeps_up(peer->match, log_, now_.wall) ||
+      leaseholders_.is_suspended(question.from, now_.mono)) {
     return false;
   }
   // Commits do not wait for entries that the asker has already acknowledged. It lacks those if it
@@ -39,6 +40,15 @@ Index Raft::Core::limit_to_leaseholders(Index index, NodeId complete) const {
     }
     return node == complete ? index : peer->second.match;
   });
+}
+
+// A majority has `stored`, and all leaseholders have `allowed`.
+void Raft::Core::note_commit_delay(Index allowed, Index stored) {
+  const auto lacks_next = [&](NodeId node) {
+    const auto peer = peers_.find(node);
+    return allowed < stored && peer != peers_.end() && peer->second.match == allowed;
+  };
+  leaseholders_.set_awaited(leaseholders_.find(lacks_next), allowed, now_.mono);
 }
 
 // ---- The follower.

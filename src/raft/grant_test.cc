@@ -341,6 +341,52 @@ TEST_F(Grants, StopWhenTheirHoldersDiskStalls) {
   EXPECT_TRUE(cluster->run_until([this] { return has_lease(3); }, 1s));
 }
 
+TEST_F(Grants, AreSuspendedForAFollowerWhoseLeaseKeepsLapsing) {
+  const auto lapse = [this] {
+    cluster->cut(1, 3);
+    EXPECT_GE(commit_time(), Leaseholders::kMaxLag);
+    cluster->heal();
+    cluster->run_for(2s);
+  };
+  const auto gets_lease = [this](unsigned id) {
+    ask(id);
+    cluster->settle();
+    EXPECT_TRUE(cluster->node(id).reads.contains(tag)) << "the read is served either way";
+    return has_lease(id);
+  };
+  acquire(3);
+  lapse();
+  cluster->run_for(Leaseholders::kLapseMemory);
+  ASSERT_TRUE(gets_lease(3));
+  lapse();
+  ASSERT_TRUE(gets_lease(3)) << "the first lapse is forgotten";
+  for (int round = 0; round < 2; ++round) {
+    lapse();
+    EXPECT_FALSE(gets_lease(3));
+    EXPECT_TRUE(gets_lease(2));
+    cluster->cut(1, 3);
+    EXPECT_EQ(commit_time(), Duration());
+    cluster->heal();
+    cluster->run_for(Leaseholders::kSuspension);
+    ASSERT_TRUE(gets_lease(3));
+  }
+}
+
+TEST_F(Grants, AreNotSuspendedIfTheMajorityIsAsSlow) {
+  acquire(3);
+  for (int round = 0; round < 3; ++round) {
+    cluster->node(2).disk_paused = cluster->node(3).disk_paused = true;
+    propose();
+    cluster->run_for(Leaseholders::kMaxLag + 100ms);
+    for (const unsigned id : {2U, 3U}) {
+      cluster->node(id).disk_paused = false;
+      cluster->run_for(100ms);
+    }
+    EXPECT_TRUE(cluster->run_until([this] { return has_lease(3); }, 1s));
+    ask(3);
+  }
+}
+
 TEST_F(Grants, AreNotMadeToAReplicaThatLacksEntriesWhichLeftMemory) {
   cluster->node(3).disk_paused = true;
   ASSERT_EQ(commit_time(), Duration());

@@ -47,6 +47,23 @@ void Leaseholders::add(NodeId node, Instant now) {
   holders_.push_back({node, until});
 }
 
+void Leaseholders::set_awaited(NodeId node, Index match, Instant now) {
+  if (node == awaited_.node && match == awaited_.match) {
+    return;
+  }
+  const auto ended = std::exchange(awaited_, {node, match, now});
+  if (ended.node && now - ended.since >= kMaxLag) {
+    auto& lapse = last_lapses_[ended.node];
+    lapse = {now, now < lapse.at + kLapseMemory};
+  }
+}
+
+bool Leaseholders::is_suspended(NodeId node, Instant now) const {
+  const auto lapse = last_lapses_.find(node);
+  return lapse != last_lapses_.end() && lapse->second.is_repeated &&
+         now < lapse->second.at + kSuspension && !KVORUM_MUTANT(kGrantAfterLapses);
+}
+
 bool Leaseholders::expire(Instant now) {
   return std::erase_if(holders_, [now](const Holder& holder) { return holder.until <= now; }) > 0;
 }

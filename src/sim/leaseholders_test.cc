@@ -23,6 +23,10 @@ TEST(SimulatedLeaseholders, HaveEveryCommittedEntry) {
   EXPECT_GT(leases_checked({"corner=leaseholders"}), 0U);
 }
 
+TEST(SimulatedLeaseholders, HaveItWhileLossesMakeTheirLeasesLapse) {
+  EXPECT_GT(leases_checked({"corner=leaseholders", "loss_ppm=100000"}), 0U);
+}
+
 TEST(SimulatedLeaseholders, HaveItThroughMovesAndHealing) {
   EXPECT_GT(leases_checked({"corner=moving-leaseholders", "heal_ms=1000"}), 0U);
 }
