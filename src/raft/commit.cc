@@ -76,9 +76,8 @@ void Raft::Core::make_offers() {
 // The last entry that the follower waits for and would commit; 0 if that is nothing new. More would
 // only delay reads.
 Index Raft::Core::offer_for(const Peer& peer) const {
-  const bool is_distant = peer.link.is_long() ||
-                          (options_.windows != nullptr &&
-                           options_.windows->round_trip(peer.node) >= CommitOffers::kMinRoundTrip);
+  const bool is_distant = options_.windows != nullptr &&
+                          options_.windows->round_trip(peer.node) >= CommitOffers::kMinRoundTrip;
   if (peer.state != PeerState::kReplicate || !is_distant || !disk_of(peer.node)) {
     return {};
   }
@@ -172,9 +171,6 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
     peer->wants_commits = message.wants_commits;
     on_round_answered(*peer, std::min(message.round, rounds_.last()));
     peer->promised_at = std::max(peer->promised_at, Lease::start_of_promise(message, now_.mono));
-    if (message.sent_at != Instant()) {
-      peer->link.on_reply(message.sent_at, now_.mono);
-    }
   }
 }
 

@@ -13,26 +13,6 @@
 
 namespace kvorum::raft {
 
-// Notices from a follower's heartbeat replies that its link has become long. The round trip that
-// the probes measure rises only after two seconds, because it must not count load as distance.
-class LongLinkDetector {
- public:
-  // A loaded LAN rarely keeps every reply waiting for this long.
-  static constexpr Duration kMinRoundTrip = 20ms;
-  // The replies that a single pause has delayed arrive together, and so within less.
-  static constexpr Duration kMinDuration = 100ms;
-
-  void on_reply(Instant sent_at, Instant now) {
-    slow_since_ = now - sent_at >= kMinRoundTrip ? std::min(slow_since_, now) : Instant::max();
-    is_long_ = slow_since_ <= now - kMinDuration;
-  }
-  bool is_long() const { return is_long_; }
-
- private:
-  Instant slow_since_ = Instant::max();  // when the first of an unbroken series arrived
-  bool is_long_ = false;
-};
-
 // Invariants:
 // - The leader's read index covers every offer that it has made in its term, whatever has become of
 //   the receiver since, and lies within its log.

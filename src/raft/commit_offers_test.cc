@@ -272,23 +272,6 @@ TEST_F(Offers, AreNotMadeBehindLongEntries) {
   EXPECT_TRUE(makes_offer());
 }
 
-TEST(LongLinkDetector, NeedsAnUnbrokenSeriesOfSlowReplies) {
-  LongLinkDetector link;
-  Instant now(1s);
-  const auto is_long_after = [&](Duration pause, Duration round_trip) {
-    now += pause;
-    link.on_reply(now - round_trip, now);
-    return link.is_long();
-  };
-  EXPECT_FALSE(is_long_after(300ms, 300ms));
-  EXPECT_FALSE(is_long_after(0ms, 250ms)) << "one pause has delayed both";
-  EXPECT_FALSE(is_long_after(50ms, 19ms));
-  EXPECT_FALSE(is_long_after(50ms, 20ms));
-  EXPECT_FALSE(is_long_after(50ms, 20ms));
-  EXPECT_TRUE(is_long_after(50ms, 20ms));
-  EXPECT_FALSE(is_long_after(50ms, 1ms));
-}
-
 TEST_F(Offers, AreMadeOnlyToVotersThatCount) {
   form({1, 2, 3}, {4});
   EXPECT_FALSE(makes_offer(4));

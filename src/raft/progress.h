@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "raft/chunk_queue.h"
-#include "raft/commit_offers.h"
 #include "raft/log.h"
 #include "raft/raft.h"
 
@@ -104,7 +103,6 @@ struct Peer {
   Index notify;                  // it waits for this one's commit: tell it at once
   Index offered;                 // the highest offer that it was sent
   bool wants_commits = false;    // as of its last reply
-  LongLinkDetector link;
 
   // Its log ended below what it had acknowledged. Until match is here again, nothing that it says
   // counts.
