@@ -23,9 +23,12 @@ bool blocks_link(const FaultCommand& rule, NodeId a, NodeId b) {
           (rule.kind == FaultKind::kDrop && rule.percent >= kBlockingDropPercent));
 }
 
+bool delays_link(const FaultCommand& rule, NodeId a, NodeId b) {
+  return rule.covers(a, b) && rule.kind == FaultKind::kDelay && rule.delay >= kCongestedDelay;
+}
+
 bool slows_link(const FaultCommand& rule, NodeId a, NodeId b) {
-  return rule.covers(a, b) && (rule.kind == FaultKind::kBandwidth ||
-                               (rule.kind == FaultKind::kDelay && rule.delay >= kCongestedDelay));
+  return delays_link(rule, a, b) || (rule.covers(a, b) && rule.kind == FaultKind::kBandwidth);
 }
 
 }  // namespace
@@ -93,7 +96,9 @@ void LinkDiagnosis::add_link(NodeId a, NodeId b) {
   const auto is_saturated = [this](NodeId node) {
     return find_node(node)->vitals.cpu_percent.value_or(0) >= kSaturatedCpuPercent;
   };
-  if (is_linked && (!full || is_saturated(a) || is_saturated(b))) {
+  const bool is_delayed = std::ranges::any_of(
+      faults_, [&](const InjectedFault& fault) { return delays_link(fault.command, a, b); });
+  if (is_linked && (!full || is_delayed || is_saturated(a) || is_saturated(b))) {
     return;
   }
   bool is_injected = false;

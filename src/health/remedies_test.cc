@@ -91,6 +91,13 @@ TEST_F(Remedies, AQueueAtASaturatedNodeIsNoFullLink) {
   EXPECT_EQ(kinds(), "link-full");
 }
 
+TEST_F(Remedies, ALinkThatWorksWithAnInjectedDelayIsNeitherBrokenNorFull) {
+  node(2).summary.faults = {{2, "delay 2 3 900ms jitter 900ms seed 7 oneway"}};
+  node(3).vitals.full_links = ids({2});
+  EXPECT_EQ(kinds(), "fault");
+  EXPECT_EQ(worst().severity, kNotice);
+}
+
 TEST_F(Remedies, AnInjectedFaultIsNamedWithoutItsRemainingTime) {
   node(1).summary.faults = {{1, "cut 1 2 for 9.5s"}, {1, "drop 1 3 100% seed 7 oneway"}};
   kill(2);

@@ -11,6 +11,8 @@ inline constexpr Duration kProbeInterval = 250ms;
 
 // A peer is silent once no probe has passed in both directions for this long.
 inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
+// ... or for so many round trips, if that is longer: the delays of a long link vary more.
+inline constexpr int kOverdueRoundTrips = 3;
 // The same for a new link, whose first exchange takes up to two intervals and a round trip.
 inline constexpr Duration kFirstAnswerTimeout = kProbeOverdue + 2 * kProbeInterval;
 // Large writes wait this much longer for the permit of a silent peer. A busy node misses probes

@@ -51,6 +51,8 @@ class Faults {
   // This node's rules, without their message counts.
   std::vector<std::string> rules(Instant now) const { return table_.describe(now, false); }
 
+  const std::vector<FaultRule>& active_rules() const { return table_.rules(); }
+
   void on_members() { table_.set_members(membership_.nodes()); }
   void drain(Output& out, Now now);
 

@@ -14,14 +14,26 @@ constexpr std::size_t kMinMeasuredIntervals = 3;
 
 }  // namespace
 
+Duration PeerHealth::probe_timeout(NodeId node) const {
+  const auto peer = peers_.find(node);
+  if (peer == peers_.end()) {
+    return kProbeOverdue;
+  }
+  const auto trip =
+      std::max(peer->second.round_trip.value_or(0s), 2 * peer->second.injected_jitter);
+  return std::clamp(kOverdueRoundTrips * trip, kProbeOverdue, kMaxCongestedSilence);
+}
+
 Instant PeerHealth::silent_at(NodeId node) const {
   const auto link = membership_.peers().find(node);
   if (link == membership_.peers().end()) {
     return runtime_.started();
   }
-  auto at = std::max(*probing_since_, link->second.up_since) + kFirstAnswerTimeout;
+  const auto timeout = probe_timeout(node);
+  auto at = std::max(*probing_since_, link->second.up_since) + kFirstAnswerTimeout +
+            (timeout - kProbeOverdue);
   if (const auto peer = peers_.find(node); peer != peers_.end() && peer->second.intervals > 0) {
-    at = std::max(at, peer->second.answered_at + kProbeOverdue);
+    at = std::max(at, peer->second.answered_at + timeout);
   }
   return link->second.up ? at : std::min(at, link->second.down_since);
 }
@@ -48,7 +60,8 @@ Contact PeerHealth::contact(NodeId node) const {
   if (now <= peer->second.congested_until && silent_for(node) <= kMaxCongestedSilence) {
     return Contact::kCongested;
   }
-  return now <= peer->second.probed_at + kProbeOverdue ? Contact::kInboundOnly : Contact::kSilent;
+  return now <= peer->second.probed_at + probe_timeout(node) ? Contact::kInboundOnly
+                                                             : Contact::kSilent;
 }
 
 bool PeerHealth::is_full(NodeId node) const {
@@ -180,7 +193,7 @@ void PeerHealth::check_for_queue(NodeId node, bool is_reply) {
   }
   const auto probed_at = peer->second.probed_at;
   if (probed_at >= membership_.peers().at(node).up_since &&
-      (is_reply || runtime_.now().mono > probed_at + kProbeOverdue)) {
+      (is_reply || runtime_.now().mono > probed_at + probe_timeout(node))) {
     on_transfer(node);
   }
 }
@@ -194,6 +207,15 @@ void PeerHealth::on_uptime(NodeId node, ClientId run, Duration uptime, bool expe
     const bool crashed_early = peer.run.expects_to_run && peer.run.uptime < kShortRun;
     peer.short_runs = crashed_early ? peer.short_runs + 1 : 0;
     peer.previous_run = std::exchange(peer.run, Run{run, uptime, expects_to_run});
+  }
+}
+
+void PeerHealth::set_faults(const std::vector<FaultRule>& rules) {
+  for (auto& [node, peer] : peers_) {
+    peer.injected_jitter = {};
+    for (const auto& rule : rules) {
+      peer.injected_jitter = std::max(peer.injected_jitter, rule.peer == node ? rule.jitter : 0s);
+    }
   }
 }
 

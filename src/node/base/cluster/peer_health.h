@@ -18,6 +18,7 @@
 #include "model/cluster/peer_thresholds.h"
 #include "node/base/cluster/membership.h"
 #include "node/base/cluster/peer_reports.h"
+#include "node/base/fault_table.h"
 #include "node/base/runtime.h"
 
 namespace kvorum::node {
@@ -73,6 +74,8 @@ class PeerHealth {
   bool is_reachable(NodeId node) const { return contact(node) <= Contact::kCongested; }
   // The link to the peer is congested, or the peer answers and keeps up while messages queue up.
   bool is_full(NodeId node) const;
+  // The longest normal gap between the peer's probes: kProbeOverdue, or more on a very long link.
+  Duration probe_timeout(NodeId node) const;
   // For how long answers() has been false.
   Duration silent_for(NodeId node) const;
   // Whether two members answer each other. For two peers, at least one must have reported recently,
@@ -107,8 +110,10 @@ class PeerHealth {
   // `run` identifies a start of the peer. If it ends while it `expects_to_run`, it has crashed.
   void on_uptime(NodeId node, ClientId run, Duration uptime, bool expects_to_run);
   void on_report(NodeId node, std::optional<HealthReport> report) {
-    reports_.put(node, std::move(report));
+    reports_.put_for(probe_timeout(node), node, std::move(report));
   }
+  // Injected jitter counts at once, because its round trips take seconds to measure.
+  void set_faults(const std::vector<FaultRule>& rules);
   void set_own_disk_stalled(bool is_stalled) { is_own_disk_stalled_ = is_stalled; }
   // Once per kProbeInterval, while the cluster's version has probes.
   void refresh();
@@ -131,6 +136,7 @@ class PeerHealth {
     std::size_t intervals = 0;
     Instant interval_began;
     std::optional<Duration> round_trip;
+    Duration injected_jitter{};
     Run run;
     Run previous_run;
     int short_runs = 0;  // that have crashed, in a row

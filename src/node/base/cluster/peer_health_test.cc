@@ -63,6 +63,29 @@ TEST_F(PeerHealthTest, SilenceIsCountedFromTheOverdueProbe) {
   EXPECT_EQ(health.contact(kSecond), Contact::kDisconnected);
 }
 
+TEST_F(PeerHealthTest, AVeryLongLinkMayBeSilentForThreeRoundTrips) {
+  probe(8, 1s);
+  health.on_report(kSecond, HealthReport{{}, {}, true});
+  elapse(3s);
+  EXPECT_TRUE(health.answers(kSecond));
+  EXPECT_TRUE(health.has_stalled_disk(kSecond)) << "its report lasts as long";
+  elapse(1ms);
+  EXPECT_EQ(health.contact(kSecond), Contact::kSilent);
+}
+
+TEST_F(PeerHealthTest, InjectedJitterCountsBeforeItIsMeasured) {
+  probe(8);
+  FaultRule rule;
+  rule.peer = kSecond;
+  rule.jitter = 900ms;
+  health.set_faults({rule});
+  elapse(kProbeInterval + 2 * rule.jitter);
+  EXPECT_TRUE(health.answers(kSecond));
+  EXPECT_FALSE(health.answers(kThird));
+  health.set_faults({});
+  EXPECT_FALSE(health.answers(kSecond));
+}
+
 TEST_F(PeerHealthTest, APeerThatDoesNotHearThisNodeIsUnreachable) {
   probe(8);
   EXPECT_EQ(health.contact(kSecond), Contact::kAnswers);

@@ -19,12 +19,18 @@ class PeerReports {
     NodeId from;
     Report report;
     Instant arrived;
+    Duration lifetime;
   };
 
   PeerReports(const Runtime& runtime, const Membership& membership, Duration lifetime)
       : runtime_(runtime), membership_(membership), lifetime_(lifetime) {}
 
   void put(NodeId from, Report report) { put(from, from, std::move(report)); }
+  // With a lifetime of its own.
+  void put_for(Duration lifetime, NodeId from, Report report) {
+    put(from, std::move(report));
+    entries_.at(from).lifetime = lifetime;
+  }
   // For reports about something other than their sender.
   void put(Key key, NodeId from, Report report) {
     if (!entries_.contains(key)) {
@@ -32,7 +38,7 @@ class PeerReports {
         return is_expired(item.second) && !membership_.contains(item.second.from);
       });
     }
-    entries_.insert_or_assign(key, Entry{from, std::move(report), runtime_.now().mono});
+    entries_.insert_or_assign(key, Entry{from, std::move(report), runtime_.now().mono, lifetime_});
   }
   void erase_if(const auto& condition) { std::erase_if(entries_, condition); }
 
@@ -52,7 +58,7 @@ class PeerReports {
 
  private:
   bool is_expired(const Entry& entry) const {
-    return runtime_.now().mono - entry.arrived > lifetime_;
+    return runtime_.now().mono - entry.arrived > entry.lifetime;
   }
   static void visit_recent(auto& self, const auto& visit) {
     for (auto& [key, entry] : self.entries_) {

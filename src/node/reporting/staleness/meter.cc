@@ -48,11 +48,12 @@ void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
   const auto now = runtime_.now().mono;
   peer.last = {probe.run, probe.sent, uptime()};
   cluster_.peer_health.on_probe(query.from);
+  const auto timeout = cluster_.peer_health.probe_timeout(query.from);
   if (probe.echo.run == runtime_.client_id()) {
     const auto trip = peer.clock.add(
         {runtime_.started() + probe.echo.sent, probe.echo.received, probe.sent, now});
     cluster_.clock.walls().on_round_trip(query.from, trip, now);
-    if (probe.sent - probe.echo.received <= kProbeOverdue) {
+    if (probe.sent - probe.echo.received <= timeout) {
       cluster_.peer_health.on_round_trip(query.from, trip);
     }
   }
@@ -72,7 +73,7 @@ void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
   }
   if (probe.report) {
     tracker_.on_all_marks(query.from);
-    reports_.put(query.from, {std::move(*probe.report), made});
+    reports_.put_for(timeout, query.from, {std::move(*probe.report), made});
   }
 }
 
@@ -108,6 +109,7 @@ bool StalenessMeter::drain() {
   if (!std::exchange(has_drained_, true)) {
     tracker_.await_all();  // the partitions that were on the disk
   }
+  cluster_.peer_health.set_faults(cluster_.faults.active_rules());
   cluster_.peer_health.refresh();
   send_reports();
   return true;
@@ -219,8 +221,8 @@ const NodeReport* StalenessMeter::report_of(NodeId node) const {
 
 std::optional<Duration> StalenessMeter::round_trip(NodeId peer) const {
   const auto found = peers_.find(peer);
-  const bool is_recent =
-      found != peers_.end() && uptime() - found->second.last.received <= kProbeOverdue;
+  const bool is_recent = found != peers_.end() && uptime() - found->second.last.received <=
+                                                      cluster_.peer_health.probe_timeout(peer);
   return is_recent ? found->second.clock.round_trip() : std::nullopt;
 }
 
