@@ -2,9 +2,6 @@
 #include <fcntl.h>
 #include <rocksdb/concurrent_task_limiter.h>
 #include <rocksdb/convenience.h>
-#include <rocksdb/filter_policy.h>
-#include <rocksdb/flush_block_policy.h>
-#include <rocksdb/table.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +16,7 @@
 #include "store/file_quota.h"
 #include "store/rocks_memtable.h"
 #include "store/rocks_store.h"
+#include "store/rocks_tables.h"
 
 namespace kvorum::store {
 namespace {
@@ -29,56 +27,7 @@ constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless 
 constexpr std::size_t kReclaimedRotates = 2;    // the least dropped data that is worth a compaction
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
 constexpr int kCacheShardBits = 2;  // an index that exceeds its shard is read for every lookup
-// The newest that RocksDB 7.8 reads. With a later default, data could not move to Debian 12.
-constexpr std::uint32_t kTableFormat = 5;
-constexpr double kFilterBits = 10;  // for each row: one look in a hundred is in vain
 constexpr std::array<const char*, kFamilies> kFamilyNames{"default", "log", "meta", "data"};
-
-// A table's index has up to one whole key for each block, and is built and read in one piece. So
-// blocks grow with their keys: at the usual 4 kB, the index could be half as large as the table.
-class BlockBoundaries final : public rocksdb::FlushBlockPolicy {
- public:
-  explicit BlockBoundaries(rocksdb::FlushBlockPolicy* by_size) : by_size_(by_size) {}
-
-  // Whether this row begins a new block.
-  bool Update(const Slice& key, const Slice& value) override {
-    const bool begins = bytes_ >= std::min(kBytesPerKeyByte * key.size(), kMaxBytes) &&
-                        by_size_->Update(key, value);
-    bytes_ = (begins ? 0 : bytes_) + key.size() + value.size();
-    return begins;
-  }
-
- private:
-  static constexpr std::size_t kBytesPerKeyByte = 32;
-  static constexpr std::size_t kMaxBytes = std::size_t{512} << 10;
-
-  std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
-  std::size_t bytes_ = 0;
-};
-
-class BlockBoundariesFactory final : public rocksdb::FlushBlockBySizePolicyFactory {
- public:
-  rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
-      const rocksdb::BlockBasedTableOptions& options,
-      const rocksdb::BlockBuilder& block) const override {
-    return new BlockBoundaries(FlushBlockBySizePolicyFactory::NewFlushBlockPolicy(options, block));
-  }
-};
-
-// Of rows, with filters that tell who looks for a single one which tables do not have it.
-std::shared_ptr<rocksdb::TableFactory> tables(const std::shared_ptr<rocksdb::Cache>& cache,
-                                              bool of_rows) {
-  rocksdb::BlockBasedTableOptions table;
-  table.format_version = kTableFormat;
-  table.checksum = rocksdb::kXXH3;
-  table.block_cache = cache;
-  table.cache_index_and_filter_blocks = true;
-  if (of_rows) {
-    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kFilterBits));
-    table.flush_block_policy_factory = std::make_shared<BlockBoundariesFactory>();
-  }
-  return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
-}
 
 rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env,
                                   ReplayWatch* watch) {
@@ -117,7 +66,7 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.level0_stop_writes_trigger = std::numeric_limits<int>::max();
   // FreeSpace expects level 0 to be compacted into level 1, the default before RocksDB 8.4.
   db.level_compaction_dynamic_level_bytes = false;
-  db.table_factory = tables(rocksdb::NewLRUCache(kCacheBytes), false);
+  db.table_factory = plain_tables(rocksdb::NewLRUCache(kCacheBytes));
   return db;
 }
 
@@ -276,7 +225,8 @@ Result<void> RocksStore::open_with(bool read_only) {
   auto& data = descriptors[kData].options;
   data.level0_file_num_compaction_trigger = merged_files_usually();
   rows_cache_ = rocksdb::NewLRUCache(kCacheBytes, kCacheShardBits);
-  data.table_factory = tables(rows_cache_, true);
+  data.table_factory = row_tables(rows_cache_, finds_rows_);
+  data.compression = rocksdb::kLZ4Compression;
   data.optimize_filters_for_hits = true;
   data.compaction_filter = &compaction_pauses_;
   data.compaction_thread_limiter.reset(rocksdb::NewConcurrentTaskLimiter("data", 1));

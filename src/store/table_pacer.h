@@ -1,6 +1,6 @@
 // Keeps bulk work from delaying requests. Threads that write tables call pause() between small
-// steps, and sleep there for a multiple of the time that they have worked. That bounds their share
-// of the processors and of the device. Low thread priorities would not do: on a busy machine such a
+// steps, and rest for a multiple of the CPU time that they have used. That limits their share of
+// the processors and of the device. Low thread priorities would not do: on a busy machine such a
 // thread starves, possibly while it holds a lock of RocksDB's.
 #pragma once
 
@@ -26,6 +26,17 @@ class TablePacer {
   // 0 if the work runs at full speed now.
   int sleep_of(Work work, Clock::time_point now = Clock::now()) const;
   void pause(Work work) const;
+
+  // The rest that one thread owes. Waiting for a processor or for the device counts as rest.
+  class Account {
+   public:
+    // Takes the thread's CPU time so far, and returns how long it must sleep now.
+    Clock::duration charge(Clock::time_point now, Clock::duration cpu_time, int multiple);
+
+   private:
+    Clock::time_point rests_until_;  // in the past if it has rested more than it had to
+    Clock::duration cpu_time_{};
+  };
 
   // For std::sort(): `less` with pauses. `count` must outlive the result.
   template <class Less, class Pause>
