@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <sstream>
 
 #include "base/prng.h"
 #include "base/test_size.h"
@@ -325,6 +326,89 @@ TEST(Crash, KeepsAnIngestedCheckpointWholeOrNotAtAll) {
     }
     EXPECT_EQ(machine.disk().early_logs(), 0U);
   }
+}
+
+// Replaces a generation again and again, as snapshots do, while the log grows.
+class Replacer {
+ public:
+  // Returns the number of the last state whose switch was acknowledged.
+  std::uint64_t run(Store& store, const ForgetfulFileSystem& disk, std::uint64_t state) {
+    for (; disk.power(); ++state) {
+      ++attempt_;
+      for (int chunk = 0; chunk < kChunks; ++chunk) {
+        Batch batch{{ChangeRows{kPartition, generation(state + 1), records(attempt_, chunk),
+                                chunk == 0 ? Staging::kFirst : Staging::kNext},
+                     PutHardState{kPartition, {Term(attempt_), NodeId(1), {}}}},
+                    chunk % 3 == 2};
+        if (chunk + 1 == kChunks) {
+          batch.operations.emplace_back(
+              PutPartition{kPartition, fmt::format("{} {}", state + 1, attempt_)});
+          batch.operations.emplace_back(DropGeneration{kPartition, generation(state)});
+          batch.sync = true;
+        }
+        EXPECT_TRUE(store.write({&batch}));
+      }
+    }
+    return state - (state > 0 ? 1 : 0);
+  }
+
+  // Returns the number of the state that the store has.
+  static std::uint64_t expect_whole(const Store& store) {
+    std::uint64_t state = 0;
+    std::uint64_t attempt = 0;
+    std::istringstream(store.partition_record(kPartition).value().value_or("")) >> state >> attempt;
+    const auto model = open_mem();
+    for (int chunk = 0; state > 0 && chunk < kChunks; ++chunk) {
+      EXPECT_TRUE(
+          write(*model, {ChangeRows{kPartition, generation(state), records(attempt, chunk)}}));
+    }
+    EXPECT_TRUE(rows(store, kPartition, generation(state)) ==
+                rows(*model, kPartition, generation(state)));
+    return state;
+  }
+
+ private:
+  static constexpr PartitionId kPartition{1};
+  static constexpr int kChunks = 6;
+
+  static Generation generation(std::uint64_t state) { return Generation(state << 32); }
+  // Each attempt has other keys, and a long value.
+  static RowChanges records(std::uint64_t attempt, int chunk) {
+    const auto size = chunk == 3 ? 600'000 : 50'000;
+    return RowChanges().put(fmt::format("{}/{}", chunk, attempt), Bytes(size, 'v'));
+  }
+
+  std::uint64_t attempt_ = 0;
+};
+
+TEST(Crash, LeavesTheOldOrTheStagedGenerationWhole) {
+  Prng prng(4);
+  int ingested = 0;
+  for (std::uint64_t changes = 30; changes < 200; changes += test_size(11, 1)) {
+    SCOPED_TRACE(changes);
+    const TemporaryFolder folder;
+    const auto disk = std::make_shared<ForgetfulFileSystem>(folder.path());
+    ForgetfulEnvironment environment(disk);
+    RocksOptions options;
+    options.path = disk->disk() + "/db";
+    options.create = true;
+    options.rotate_bytes = 300'000;
+    options.environment = &environment;
+    ASSERT_TRUE(write(*open_rocks(options).value(), {RaiseFormat{}}, true));
+    Replacer replacer;
+    for (std::uint64_t life = 0, state = 0; life < 3; ++life) {
+      disk->cut_power_after(changes);
+      const auto promised =
+          std::max(state, replacer.run(*open_rocks(options).value(), *disk, state));
+      disk->restore((changes + life) % 2 == 0, prng);
+      const auto store = open_rocks(options);
+      ASSERT_TRUE(store) << to_string(store.error());
+      state = Replacer::expect_whole(**store);
+      ASSERT_GE(state, promised);
+    }
+    ingested += read_file(options.path + "/FORMAT") == "6\n" ? 1 : 0;
+  }
+  EXPECT_GT(ingested, 0);
 }
 
 // The check above must see a missing sync, or it proves nothing.

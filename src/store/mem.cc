@@ -213,6 +213,9 @@ class MemStore final : public Store {
   }
 
   void apply(const ChangeRows& op) {
+    if (op.staging == Staging::kFirst) {
+      apply(DropGeneration{op.partition, op.generation});
+    }
     auto& rows = writable(op.partition, op.generation);
     op.changes.each(
         [&](ByteView key, ByteView value) { rows.insert_or_assign(Bytes(key), Bytes(value)); },

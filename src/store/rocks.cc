@@ -148,7 +148,8 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
       }
     }
   }
-  if (!prepared.empty() && !mark_.previous) {
+  const auto staging = plan_staging(batches);
+  if ((!prepared.empty() || !staging.in_tables.empty()) && !mark_.previous) {
     if (auto raised = raise_to_ingest_format(); !raised) {
       return raised;
     }
@@ -157,15 +158,20 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
     builder_.on_ingested(partition, number);
   }
   builder_.begin(extents_, families_, mark_);
-  builder_.apply(batches);
+  builder_.apply(batches, staging.in_tables);
   builder_.finish();
+  const auto bytes = staging.bytes + (builder_.empty() ? 0 : bytes_of(builder_.batch()));
+  if (auto room = bytes > 0 ? free_space_.admit(bytes, sync) : Result<void>(); !room) {
+    return room;
+  }
+  if (auto staged = stage(batches, staging); !staged) {
+    return staged;
+  }
   if (builder_.empty()) {
+    disk_->put_back();
     prepare_ingest(prepared);
     const auto done = sync ? sync_log() : Result<void>();
     return done && wants_rotation() ? make_room_in_memory(sync) : done;
-  }
-  if (auto room = free_space_.admit(bytes_of(builder_.batch()), sync); !room) {
-    return room;
   }
   if (builder_.removes_rows()) {
     free_space_.on_rows_removed();
@@ -294,6 +300,9 @@ Result<void> RocksStore::rotate() {
   }
   if (auto written = write_synced(seal); !written) {
     return written;
+  }
+  if (stager_) {
+    stager_->before_rotation();
   }
   const auto ended = environment_.files().end();
   rocksdb::FlushOptions flush;

@@ -16,6 +16,7 @@
 #include "store/log_index.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_split_values.h"
+#include "store/rocks_stager.h"
 #include "store/store.h"
 #include "store/wal_scan.h"
 
@@ -57,7 +58,9 @@ class BatchBuilder {
 
   // What the operations do to logs is built first, and then what they do to rows: a start, which
   // looks for the former, need not read the latter.
-  void apply(const std::vector<const Batch*>& batches) {
+  // Of the generations `in_tables`, it takes only the further pieces of long values.
+  void apply(const std::vector<const Batch*>& batches, const std::set<Stager::Target>& in_tables) {
+    in_tables_ = &in_tables;
     const auto each = [&batches](const auto& build) {
       for (const auto* batch : batches) {
         for (const auto& operation : batch->operations) {
@@ -66,7 +69,7 @@ class BatchBuilder {
       }
     };
     std::size_t bytes = 0;
-    each([&bytes](const auto& op) { bytes += size_of(op); });
+    each([&](const auto& op) { bytes += size_of(op); });
     if (bytes > kLongBatchBytes) {  // growing would copy it several times
       long_batch_.reserve(bytes + std::min(bytes, kKeptBytes));
       long_batch_.append(batch_.Data());
@@ -136,6 +139,10 @@ class BatchBuilder {
  private:
   rocksdb::ColumnFamilyHandle* family(Family which) const { return (*families_)[which]; }
 
+  bool is_in_table(const ChangeRows& op) const {
+    return in_tables_->contains({op.partition, op.generation});
+  }
+
   // Estimates of what an operation adds to the batch.
   static std::size_t size_of(const AppendLog& op) {
     std::size_t bytes = 0;
@@ -144,8 +151,9 @@ class BatchBuilder {
     }
     return bytes;
   }
-  static std::size_t size_of(const ChangeRows& op) {
-    return op.changes.bytes() + op.changes.count() * (keys::kRowPrefixBytes + 2);
+  std::size_t size_of(const ChangeRows& op) const {
+    return is_in_table(op) ? 0
+                           : op.changes.bytes() + op.changes.count() * (keys::kRowPrefixBytes + 2);
   }
   template <class Other>
   static std::size_t size_of(const Other&) {
@@ -181,7 +189,26 @@ class BatchBuilder {
   }
   template <class Other>
   void to_logs(const Other&) {}
+  void to_pieces(const ChangeRows& op) {
+    if (op.staging == Staging::kFirst) {
+      changed_data_.insert(op.partition);
+      drop_pieces(op.partition, op.generation);
+    }
+    const auto before = pieces_.changes().size();
+    pieces_.select(op.partition, op.generation);
+    op.changes.each([this](ByteView name, ByteView value) { pieces_.put(name, value); },
+                    [this](ByteView name) { pieces_.erase(name); });
+    if (pieces_.changes().size() != before) {
+      changed_data_.insert(op.partition);
+    }
+  }
   void to_rows(const ChangeRows& op) {
+    if (is_in_table(op)) {
+      return to_pieces(op);
+    }
+    if (op.staging == Staging::kFirst) {
+      to_rows(DropGeneration{op.partition, op.generation});
+    }
     changed_data_.insert(op.partition);
     const auto prefix = keys::row_prefix(op.partition, op.generation);
     auto* data = family(kData);
@@ -206,8 +233,11 @@ class BatchBuilder {
     removes_rows_ = drops_range_ = true;
     const auto begin = keys::row_prefix(op.partition, op.generation);
     batch_.DeleteRange(family(kData), begin, keys::after(begin));
+    drop_pieces(op.partition, op.generation);
+  }
+  void drop_pieces(PartitionId partition, Generation generation) {
     if (pieces_.is_enabled()) {
-      const auto pieces = keys::piece_prefix(op.partition, op.generation);
+      const auto pieces = keys::piece_prefix(partition, generation);
       batch_.DeleteRange(family(kData), pieces, keys::after(pieces));
       pieces_.drop(pieces);
     }
@@ -290,6 +320,7 @@ class BatchBuilder {
   bool enables_splitting_ = false;
   Bytes long_batch_;  // replaces batch_ while the log changes of a long one are built
   const Extents* extents_ = nullptr;
+  const std::set<Stager::Target>* in_tables_ = nullptr;  // during apply()
   const std::vector<rocksdb::ColumnFamilyHandle*>* families_ = nullptr;
   rocksdb::WriteBatch batch_;
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;

@@ -95,6 +95,32 @@ class FullDisk : public ::testing::Test {
   Prng chance_{1};
 };
 
+TEST_F(FullDisk, StagedRecordsThatDoNotFitAreRefusedAndCanBeRepeated) {
+  const auto model = open_mem();
+  int refusals = 0;
+  for (int row = 0; row < 40; ++row) {
+    Bytes value;
+    while (value.size() < (row == 22 ? 8'000'000U : 400'000U)) {
+      put_fixed(value, chance_.next());
+    }
+    const Batch batch{{ChangeRows{kOne, kFirst, RowChanges().put(fmt::format("{:03}", row), value),
+                                  row == 0 ? Staging::kFirst : Staging::kNext}}};
+    if (const auto written = store_->write({&batch}); !written) {
+      ASSERT_EQ(written.error().code, ErrorCode::kDiskFull);
+      expect_votes(static_cast<std::uint64_t>(++refusals));
+      disk_->set_free_bytes(400'000'000);
+      ASSERT_TRUE(store_->write({&batch}));
+    }
+    ASSERT_TRUE(model->write({&batch}));
+    if (row == 20) {
+      disk_->set_free_bytes(0);
+    }
+  }
+  EXPECT_EQ(refusals, 1);
+  ASSERT_TRUE(write(*store_, {PutPartition{kOne, "new"}}, true));
+  EXPECT_TRUE(rows(*store_, kOne, kFirst) == rows(*model, kOne, kFirst));
+}
+
 TEST_F(FullDisk, ACheckpointThatDoesNotFitIsNotIngestedAndLeavesTheReserve) {
   RowChanges changes;
   for (int row = 0; row < 100; ++row) {

@@ -116,6 +116,27 @@ Result<void> RocksStore::raise_to_ingest_format() {
   return raised;
 }
 
+// While space is scarce, a write must be refused whole, which only the write-ahead log allows.
+Stager::Plan RocksStore::plan_staging(const std::vector<const Batch*>& batches) {
+  auto plan = stager_->plan(batches);
+  if (plan.wants_rotation) {
+    ingester_.want_rotation();
+  }
+  return plan.bytes > 0 && free_space_.is_scarce(plan.bytes) ? Stager::Plan() : plan;
+}
+
+Result<void> RocksStore::stage(const std::vector<const Batch*>& batches, const Stager::Plan& plan) {
+  const auto status = stager_->write(batches, plan, [this] {
+    const bool is_synced = mark_.synced == last_sequence_ || sync_log();
+    return is_synced ? rocksdb::Status::OK() : rocksdb::Status::IOError(failed_->detail);
+  });
+  if (status.IsNoSpace()) {
+    disk_->put_back();
+    return fail(ErrorCode::kDiskFull, "{}: {}", options_.path, status.ToString());
+  }
+  return status.ok() ? Result<void>() : tl::unexpected(stop(status, "ingesting a table into"));
+}
+
 void RocksStore::prepare_ingest(const std::vector<PartitionId>& partitions) {
   for (const auto partition : partitions) {
     ingesters_.insert(partition);
@@ -176,11 +197,8 @@ void Ingester::await(const std::set<PartitionId>& partitions) {
 }
 
 Result<bool> Ingester::ingest(const Checkpoint& checkpoint, const Target& target) {
-  // After a crash, the name may be a second link to a live table, which must not be overwritten.
-  if (env_.FileExists(path_).ok()) {
-    if (const auto removed = env_.DeleteFile(path_); !removed.ok()) {
-      return failed(removed, "removing " + path_);
-    }
+  if (const auto removed = remove_table_link(env_, path_); !removed.ok()) {
+    return failed(removed, "removing " + path_);
   }
   auto status = write_table(checkpoint, target);
   if (status.ok()) {

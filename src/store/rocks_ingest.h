@@ -22,6 +22,12 @@
 
 namespace kvorum::store {
 
+// Before a table is written. After a crash, its name may be a second link to a live table, which
+// must not be overwritten.
+inline rocksdb::Status remove_table_link(rocksdb::Env& env, const std::string& path) {
+  return env.FileExists(path).ok() ? env.DeleteFile(path) : rocksdb::Status::OK();
+}
+
 class Ingester {
  public:
   struct Target {

@@ -28,7 +28,7 @@ inline constexpr std::uint32_t kDigestFormat = 8;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";
-// The table that is being written for a checkpoint.
+// The table that is being written for a checkpoint. Those of staged records begin with a number.
 inline constexpr ByteView kCheckpointFile = "CHECKPOINT";
 
 // Column family `meta`.

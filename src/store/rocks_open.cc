@@ -25,6 +25,7 @@ using rocksdb::Slice;
 
 constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless flushes fall behind
 constexpr std::size_t kReclaimedRotates = 2;    // the least dropped data that is worth a compaction
+constexpr std::size_t kStagedTableRotates = 2;
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
 constexpr int kCacheShardBits = 2;  // an index that exceeds its shard is read for every lookup
 constexpr std::array<const char*, kFamilies> kFamilyNames{"default", "log", "meta", "data"};
@@ -91,6 +92,9 @@ Result<void> RocksStore::open() {
     }
   }
   free_space_.measure();
+  stager_.emplace(Stager::Setup{*db_, families_[kData], split_values_, options_.path,
+                                kStagedTableRotates * options_.rotate_bytes,
+                                [this] { return is_flushing(); }});
   reclaimer_.emplace(*db_, families_[kData], kReclaimedRotates * options_.rotate_bytes,
                      [this] { return is_flushing(); });
   return {};
@@ -247,6 +251,7 @@ Result<void> RocksStore::open_with(bool read_only) {
 
 void RocksStore::close() {
   reclaimer_.reset();
+  stager_.reset();
   for (auto* family : families_) {
     db_->DestroyColumnFamilyHandle(family);
   }

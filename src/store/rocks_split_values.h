@@ -62,6 +62,7 @@ class SplitValues {
 
   // There is no way back: a whole value of kPieceBytes could meet the pieces of an earlier one.
   void enable() { is_enabled_ = true; }
+  bool is_enabled() const { return is_enabled_; }
   rocksdb::Status load(rocksdb::Iterator& data);
 
   // Appends the rest to a value of kPieceBytes that was read from the same snapshot.

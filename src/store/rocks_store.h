@@ -32,6 +32,7 @@
 #include "store/rocks_paced_files.h"
 #include "store/rocks_read_ahead.h"
 #include "store/rocks_reclaimer.h"
+#include "store/rocks_stager.h"
 #include "store/rocks_table_verifier.h"
 #include "store/rocks_wal_files.h"
 #include "store/store.h"
@@ -205,6 +206,8 @@ class RocksStore final : public Store {
   Error stop(const rocksdb::Status& status, ByteView doing);
 
   Result<void> raise_to_ingest_format();
+  Stager::Plan plan_staging(const std::vector<const Batch*>& batches);
+  Result<void> stage(const std::vector<const Batch*>& batches, const Stager::Plan& plan);
   void prepare_ingest(const std::vector<PartitionId>& partitions);
 
   using LogFile = std::shared_ptr<rocksdb::FSRandomAccessFile>;
@@ -275,7 +278,9 @@ class RocksStore final : public Store {
 
   Ingester ingester_{*env_, *disk_, pacer_, at(keys::kCheckpointFile),
                      [this] { return is_flushing(); }};
-  std::optional<Reclaimer> reclaimer_;  // once the store is open
+  // Once the store is open.
+  std::optional<Stager> stager_;
+  std::optional<Reclaimer> reclaimer_;
 
   mutable std::shared_mutex reading_logs_;  // a deleted file shrinks, so nobody may be reading it
 

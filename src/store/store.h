@@ -21,11 +21,21 @@
 
 namespace kvorum::store {
 
+// Records that fill a generation which is not in use yet are *staged*. They should arrive in the
+// order of their keys, and can then bypass the write-ahead log. Until the partition's next
+// PutPartition or PrepareIngest is written, a reader or a crash may find any part of them.
+enum class Staging : std::uint8_t {
+  kNone,
+  kFirst,  // it also drops what the generation had before
+  kNext,
+};
+
 // One atomic write: after a crash all of it is there or none. Operations take effect in order.
 struct ChangeRows {
   PartitionId partition;
   Generation generation;
   RowChanges changes;
+  Staging staging = Staging::kNone;
 };
 struct DropGeneration {  // every row of it; cheap, its space is freed in the background
   PartitionId partition;

@@ -29,7 +29,8 @@ constexpr const char* kUnfinishedAside = "removed-node.partial";
 constexpr const char* kSupersededMark = "superseded";  // holds the reason
 // The names of everything that a node or its store puts into the directory.
 constexpr const char* kDataFileNames =
-    R"(CURRENT|FORMAT|IDENTITY|LOCK|LOG(\.old\.\d+)?|ROOM|QUOTA|CHECKPOINT|(MANIFEST|OPTIONS)-\d+|)"
+    R"(CURRENT|FORMAT|IDENTITY|LOCK|LOG(\.old\.\d+)?|ROOM|QUOTA|(\d\.)?CHECKPOINT|)"
+    R"((MANIFEST|OPTIONS)-\d+|)"
     R"((OPTIONS-)?\d{6,}\.(log|sst|blob|dbtmp|torn)|cluster\.toml|removed(-node.*)?|superseded|)"
     R"(lost\+found)";
 

@@ -225,7 +225,7 @@ Result<void> Restorer::write_records(const BackupRecords& records) {
   });
   store::Batch batch;
   batch.operations.emplace_back(
-      store::ChangeRows{records.partition, generation_, std::move(changes)});
+      store::ChangeRows{records.partition, generation_, std::move(changes), store::Staging::kNext});
   return write(batch, holders_of(records.partition));
 }
 

@@ -72,13 +72,24 @@ Result<CopiedCheckpoint> CheckpointCopy::finish(std::optional<std::uint64_t> dig
       record_, {record_.generation, record_.applied, record_.log_time, state, parts.keys}, bytes_};
 }
 
-store::RowChanges CheckpointCopy::records_of(ByteView chunk) {
+void CheckpointCopy::write(ByteView chunk, bool is_first, PartitionId partition,
+                           Generation generation, store::Batch& batch) {
   store::RowChanges changes;
+  changes.reserve(chunk.size());
   each_copied_record(chunk, [&changes](ByteView key, ByteView value) {
     changes.put(key, value);
     return true;
   });
-  return changes;
+  // Only the digest tells a start that a damaged manifest has lost tables of staged records.
+  const bool has_digest = kv::Machine::decode(Reader(chunk).bytes()).value().digest.has_value();
+  if (is_first && !has_digest) {
+    batch.operations.emplace_back(store::DropGeneration{partition, generation});
+  }
+  const auto staging = !has_digest ? store::Staging::kNone
+                       : is_first  ? store::Staging::kFirst
+                                   : store::Staging::kNext;
+  batch.operations.emplace_back(
+      store::ChangeRows{partition, generation, std::move(changes), staging});
 }
 
 }  // namespace kvorum::node

@@ -31,8 +31,9 @@ class CheckpointCopy {
   const kv::Machine::Record& record() const { return record_; }
   std::uint64_t bytes() const { return bytes_; }
 
-  // The records of a chunk that add() has accepted.
-  static store::RowChanges records_of(ByteView chunk);
+  // Writes the records of a chunk that add() has accepted to an unused generation.
+  static void write(ByteView chunk, bool is_first, PartitionId partition, Generation generation,
+                    store::Batch& batch);
 
  private:
   kv::Machine::Record record_;

@@ -50,17 +50,14 @@ void SnapshotReceiver::on_chunk(const raft::SnapshotWrite& write, store::Batch& 
   const Generation current = state_.machine->generation();
   const Generation target((current.value() | 0xffffffff) + 1);
   auto& operations = batch.operations;
-  if (write.chunk == 0) {
-    operations.push_back(store::DropGeneration{state_.id, target});
-  }
-  operations.push_back(
-      store::ChangeRows{state_.id, target, CheckpointCopy::records_of(write.data)});
+  CheckpointCopy::write(write.data, write.chunk == 0, state_.id, target, batch);
   if (write.last) {
     CHECK(complete_.has_value(), "verify() has accepted the snapshot");
     // Not known before: it depends on the state that is replaced.
     complete_->record.generation = target;
     state_.first_record.reset();
-    operations.push_back(store::PutPartition{state_.id, kv::Machine::encode(complete_->record)});
+    operations.push_back(
+        store::PutPartition{state_.id, kv::Machine::encode(complete_->record), complete_->bytes});
     operations.push_back(store::ResetLog{state_.id, write.meta.index, write.meta.term});
     // After a FLUSHDB without a checkpoint, the disk still has an earlier generation.
     operations.push_back(store::DropGeneration{state_.id, state_.machine->stored_generation()});

@@ -101,11 +101,8 @@ Result<void> RepairTarget::load(const IntegrityMessage& message, store::Batch& b
     state_.checkpoint = std::move(*copied);
     state_.checkpoint.record.generation = setup_.generation;
   }
-  if (message.chunk == 0) {
-    batch.operations.emplace_back(store::DropGeneration{setup_.partition, setup_.generation});
-  }
-  batch.operations.emplace_back(store::ChangeRows{setup_.partition, setup_.generation,
-                                                  CheckpointCopy::records_of(message.data)});
+  CheckpointCopy::write(message.data, message.chunk == 0, setup_.partition, setup_.generation,
+                        batch);
   return {};
 }
 
