@@ -113,6 +113,12 @@ class ConsoleTest(unittest.TestCase):
                 field.clear()
                 field.send_keys(value)
 
+    def sign_in(self, user, password, health="healthy"):
+        wait_for(lambda: self.texts("#login:not([hidden])"), "the sign-in form")
+        self.fill("#login", user=user, password=password + "\n")
+        self.expect("#account:not([hidden])", f"Sign out {user}")
+        self.expect("#health", health)
+
     def request(self, button, outcome, **fields):
         self.fill(**fields)
         self.click(button)

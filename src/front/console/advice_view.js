@@ -121,7 +121,6 @@ function showReport({ summary, rows, notes, nodes, silent_nodes: silent, ...tota
   byId("advice-details").hidden = rows.length === 0;
 }
 
-// One user's prefixes must not stay on the page for the next.
 function resetAdvice() {
   latest = null;
   render(byId("advice-report"));

@@ -5,6 +5,8 @@ const REQUEST_TIMEOUT_MS = 30000;
 
 /** @type {?string} */
 let authorization = null;
+/** @type {(error: ApiError) => void} */
+let reject;
 
 export class ApiError extends Error {
   /** @param {number} status @param {{code: string, message: string, definite: boolean}} body */
@@ -22,6 +24,12 @@ export function setLogin(user, password) {
   authorization = user === null ? null : `Basic ${btoa(String.fromCharCode(...bytes))}`;
 }
 
+// `handle` is called whenever this page's node rejects the credentials.
+/** @type {(handle: (error: ApiError) => void) => void} */
+export function onRejection(handle) {
+  reject = handle;
+}
+
 // `base` is "" for this page's node. Throws an ApiError of status 0 if there is no response.
 /** @type {(base: string, path: string, options?: ApiOptions) => Promise<ApiResponse>} */
 export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...options } = {}) {
@@ -32,10 +40,12 @@ export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...opti
       signal: AbortSignal.timeout(timeoutMs),
     });
     const bytes = new Uint8Array(await response.arrayBuffer());
-    return {
-      status: response.status, headers: response.headers, bytes,
-      text: new TextDecoder().decode(bytes),
-    };
+    const text = new TextDecoder().decode(bytes);
+    const result = { status: response.status, headers: response.headers, bytes, text };
+    if (result.status === 401 && base === "") {
+      reject(errorOf(result));
+    }
+    return result;
   } catch {
     throw new ApiError(0, { code: "", message: "the node did not respond", definite: false });
   }
@@ -118,6 +128,10 @@ function adopt(cluster, id, theirs) {
       .sort((a, b) => a[owner] - b[owner]);
   }
 }
+
+// Fails if the node is down or rejects the credentials. It needs no permission.
+/** @type {() => Promise<unknown>} */
+export const checkLogin = () => call("", "healthz", { timeoutMs: STATUS_TIMEOUT_MS });
 
 // The cluster as this page's node sees it, completed by the nodes that it does not hear.
 /** @type {() => Promise<Cluster>} */

@@ -165,13 +165,6 @@ export function showBrowserForm(latest) {
   showKeyspaceField(fields, latest?.keyspaces ?? []);
 }
 
-// Removes what the previous user has read.
-export function resetBrowser() {
-  page = search = null;
-  starts = [];
-  showPage();
-}
-
 export function bindBrowser() {
   bindKeyspaceField(fields, startSearch);
   onSubmit("browser-form", startSearch);

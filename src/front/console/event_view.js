@@ -55,12 +55,6 @@ function showEvents() {
       sentence("`SLOWLOG GET` on a request's node shows its arguments."));
 }
 
-// Removes what the previous user has read.
-export function resetEvents() {
-  latest = null;
-  LISTS.forEach((id) => render(byId(id)));
-}
-
 export const eventPoller = poller("v1/events", POLL_MS, (result) => {
   if (!(result instanceof Error)) {
     latest = result;

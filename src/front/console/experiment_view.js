@@ -58,15 +58,17 @@ async function prepareBench(keyspace, key) {
     throw new Error(`it needs at least three replicas in ${keyspace}, and all must be up`);
   }
   const isolated = new Set();
+  /** @type {Promise<unknown>} */
+  let cutting = Promise.resolve();  // a sign-out may reconnect in the middle of a step
   return {
     nodes: replicas.map(({ node }) => node).sort((a, b) => a - b),
     isolate: async (...nodes) => {
-      for (const node of nodes) {
-        isolated.add(node);
-        await sendFault(`cut ${node} * for ${FAULT_DURATION}`);
-      }
+      nodes.forEach((node) => isolated.add(node));
+      cutting = Promise.all(nodes.map((node) => sendFault(`cut ${node} * for ${FAULT_DURATION}`)));
+      await cutting;
     },
     reconnect: async () => {
+      await cutting.catch(() => {});
       for (const node of isolated) {
         await sendFault(`heal ${node} *`);
         isolated.delete(node);
@@ -110,9 +112,8 @@ async function advance({ steps, results }) {
   results.push(await steps[results.length].run());
 }
 
-/** @type {(current: Run) => Promise<void>} */
-async function end({ bench }) {
-  await bench.reconnect();
+export async function stopExperiment() {
+  await run?.bench.reconnect();
   run = null;
 }
 
@@ -151,7 +152,8 @@ export function bindExperiments() {
     [isBusy, problem] = [true, ""];
     draw();
     try {
-      await (action === "next" ? advance(run) : action === "end" ? end(run) : start(action));
+      await (action === "next" ? advance(run) : action === "end" ? stopExperiment()
+        : start(action));
     } catch (error) {
       problem = `${FAILURES[action] ?? "The experiment cannot start"}: ${error.message}.`;
     }

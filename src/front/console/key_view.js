@@ -10,6 +10,7 @@ import {
 import { approveDelete, approveWrite } from "./key_write.js";
 import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
 import { receiptOf } from "./receipt_view.js";
+import { isSignedIn } from "./session.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
@@ -215,7 +216,9 @@ export async function inspect() {
   if (target().key === "") {
     return clearReplicas("Enter a key to see it on each replica. Inspecting repairs nothing.");
   }
-  saveInUrl({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
+  // The browser's history outlasts a sign-out.
+  saveInUrl(isSignedIn() ? { keyspace: "", key: "" }
+    : { keyspace: keyFields.keyspace.value, key: keyFields.key.value });
   const isIdle = () => document.hidden || !isOnOpenTab("inspector");
   while (watch === mine && (isIdle() || await refresh(query, mine))) {
     await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
@@ -328,14 +331,6 @@ export function showKeyForms(latest) {
   const nodes = cluster ? [cluster.home, ...directNodes(cluster).keys()] : [];
   setOptions(requestFields.via, nodes.map((node) => [node, `node ${node}`]));
   byId("via-label").hidden = nodes.length < 2;
-}
-
-// Removes what the previous user has read.
-export function resetInspector() {
-  watch = null;
-  sessions.clear();
-  clearReplicas();
-  render(byId("receipts"));
 }
 
 /** @type {(onWrite: () => void) => void} */

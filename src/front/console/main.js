@@ -1,18 +1,19 @@
-// Polls the node, and handles signing in and the loss of the node.
+// Polls the node, and passes its state to the views.
 
 import { adviceLoader, bindAdvice } from "./advice_view.js";
-import { loadCluster, poller as pollerOf, setLogin } from "./api.js";
-import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
+import { checkLogin, loadCluster, poller } from "./api.js";
+import { bindBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
 import { consoleLink, showNodes, showPlacement } from "./cluster_view.js";
-import { byId, fieldsOf, html, render } from "./dom.js";
-import { bindEvents, eventPoller, resetEvents } from "./event_view.js";
-import { bindExperiments, showExperiments } from "./experiment_view.js";
+import { byId, html, render } from "./dom.js";
+import { bindEvents, eventPoller } from "./event_view.js";
+import { bindExperiments, showExperiments, stopExperiment } from "./experiment_view.js";
 import { showOverview, toneOf } from "./health_view.js";
-import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
+import { bindInspector, inspect, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
-import { bindPolicies, policyPollers, resetPolicies, setPolicyCluster } from "./policy_view.js";
+import { bindPolicies, policyPollers, setPolicyCluster } from "./policy_view.js";
 import { bindRates, ratePoller } from "./rate_view.js";
 import { showResources } from "./resource_view.js";
+import { bindSession, offerLogin } from "./session.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
 import { bindTabs, openTab, showTab } from "./tabs.js";
 
@@ -28,17 +29,15 @@ const POLLERS = {
 };
 
 const main = document.querySelector("main");
-/** @type {?string} */
-let user = null;
-/** @type {?object} */
-let poller = null;  // identifies the running loop
 /** @type {?{cluster: Cluster, at: Date}} */
 let last = null;  // the last cluster state, and when it arrived
+/** @type {?ApiError} */
+let denial = null;  // why the user may not see the cluster
 
 // Signing in is offered once the cluster is known to have users or permissions.
-const usersPoller = pollerOf("v1/policies/users", USERS_POLL_MS, (result) => {
-  if (result.users?.length > 1 || [401, 403].includes(result.status)) {
-    byId("account").hidden = false;
+const usersPoller = poller("v1/policies/users", USERS_POLL_MS, (result) => {
+  if (result.users?.length > 1 || result.status === 403) {
+    offerLogin();
     usersPoller.stop();
   }
 });
@@ -112,15 +111,15 @@ function showDown(error) {
     last && ` The page shows its state at ${last.at.toLocaleTimeString()}.`,
     " Retrying.", others.length > 0 && " Other consoles:",
     others.map(({ node }) => [" ", consoleLink(cluster, node)])));
-  if (cluster) {
-    showMain("down", cluster);
+  if (!main.hidden) {
+    showMain("down", cluster ?? null);
   }
 }
 
 /** @type {(error: ApiError) => void} */
 function showRestricted(error) {
   showHealth("warn", "restricted");
-  byId("account").hidden = false;
+  offerLogin();
   render(byId("notices"), html("p.notice.warn",
     `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
   if (openTab() === "overview") {
@@ -129,67 +128,35 @@ function showRestricted(error) {
   showMain("restricted", null);
 }
 
-/** @type {(reason: string) => void} */
-function askForLogin(reason) {
-  switchUser(null);
-  showHealth("warn", "signed out");
-  byId("account").hidden = false;
-  usersPoller.stop();
-  render(byId("login-reason"), reason);
-  byId("login").hidden = false;
-}
-
-// A rejected request is not repeated, because each one counts in the ACL log.
-async function poll() {
-  const mine = (poller = {});
-  while (poller === mine) {
-    const result = document.hidden && last ? null : await loadCluster().catch((error) => error);
-    if (poller !== mine) {
-      return;
-    }
-    if (result?.status === 401) {
-      return askForLogin(user === null ? "This cluster requires a login." : result.message);
-    }
-    if (result?.status === 403) {
-      return showRestricted(result);
-    }
-    if (result) {
-      result instanceof Error ? showDown(/** @type {ApiError} */ (result)) : showCluster(result);
-    }
-    await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
+// Returns false if the node rejects the credentials. A denied request is not repeated, because each
+// one counts in the ACL log.
+async function refresh() {
+  /** @type {any} */
+  const result = await (denial ? checkLogin() : loadCluster()).catch((error) => error);
+  const error = result instanceof Error ? /** @type {ApiError} */ (result) : null;
+  if (error?.status === 401) {
+    return false;
   }
-}
-
-/** @type {(name: ?string, password?: string) => void} */
-function switchUser(name, password) {
-  user = name;
-  poller = last = null;
-  setLogin(name, password);
-  resetInspector();
-  resetBrowser();
-  resetEvents();
-  resetPolicies();
-  main.hidden = byId("login").hidden = true;
-  restartPollers();
-  render(byId("notices"));
-  render(byId("account"), name === null ? "Sign in" : `Sign out ${name}`);
-}
-
-byId("login").addEventListener("submit", (event) => {
-  event.preventDefault();
-  const fields = fieldsOf("login");
-  switchUser(fields.user.value, fields.password.value);
-  fields.password.value = "";
-  poll();
-});
-byId("account").addEventListener("click", () => {
-  if (user === null) {
-    byId("login").hidden = !byId("login").hidden && !main.hidden;
+  denial ??= error?.status === 403 ? error : null;
+  if (error && error !== denial) {
+    showDown(error);
+  } else if (denial) {
+    showRestricted(denial);
   } else {
-    switchUser(null);
-    poll();
+    showCluster(result);
   }
-});
+  return true;
+}
+
+// Returns after the first refresh, and continues until the node rejects the credentials.
+async function poll() {
+  const isAccepted = (document.hidden && !main.hidden) || await refresh();
+  if (isAccepted) {
+    setTimeout(poll, POLL_MS);
+  }
+  return isAccepted;
+}
+
 bindEvents();
 bindExperiments();
 bindLinks();
@@ -200,4 +167,4 @@ bindBrowser();
 bindRates();
 bindPolicies();
 bindTabs(restartPollers);
-poll();
+bindSession({ start: poll, finish: stopExperiment });

@@ -256,22 +256,6 @@ export function setPolicyCluster(latest) {
   cluster = latest;
 }
 
-// Removes what the previous user has read.
-export function resetPolicies() {
-  keyspaces = [];
-  cluster = nodeDefault = null;
-  byId("unused-label").hidden = true;
-  changes.clear();
-  for (const kind of Object.keys(TABLES)) {
-    render(byId(`${kind}-list`));
-    render(byId(`${kind}-result`));
-  }
-  prefixFields.prefix.value = "";
-  render(userFields.account);
-  byId("users-form").hidden = true;
-  showForms();
-}
-
 export function bindPolicies() {
   showForms();
   suggest("user-levels", ["default", ...levelsOf()]);

@@ -8,10 +8,12 @@ const main = document.querySelector("main");
 /** @type {(name: string) => ?string} */
 export const savedInUrl = (name) => new URLSearchParams(location.hash.slice(1)).get(name);
 
+// An empty value is removed.
 /** @type {(values: Record<string, string>) => void} */
 export function saveInUrl(values) {
   const saved = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
-  history.replaceState(null, "", `#${new URLSearchParams({ ...saved, ...values })}`);
+  const kept = Object.entries({ ...saved, ...values }).filter(([, value]) => value !== "");
+  history.replaceState(null, "", `#${new URLSearchParams(kept)}`);
 }
 
 export const openTab = () => main.dataset.tab;

@@ -67,7 +67,7 @@ class Overview(ConsoleTest):
         self.expect("#slow-list", re.escape(MARKUP))
         self.expect("main img")
         self.click("#account")
-        self.fill(user="viewer", password="two\n")
+        self.sign_in("viewer", "two")
         self.expect("#slow-list", r"EVAL in main on node\s1")
         self.assertNotRegex(self.texts("body")[0], "onerror|of-node-2")
         self.assertNotIn("slowlog", str(self.cluster.ask(1, "ACL", "LOG")))

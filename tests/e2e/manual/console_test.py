@@ -326,7 +326,7 @@ class Console(ConsoleTest):
         self.click("#tabs [data-tab=keys]")
         self.expect("#key-list code", "log:1", "secret", "shop:1")
         self.click("#account")
-        self.fill(user="shop", password="one\n")
+        self.sign_in("shop", "one", "restricted")
         self.expect("#key-list code", "shop:1")
         self.assertNotIn("secret", self.texts("body")[0] + str(self.cluster.ask(1, "ACL", "LOG")))
 
