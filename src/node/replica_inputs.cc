@@ -142,7 +142,7 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
   cluster_.peer_health.on_transfer(peer);
   failover_.on_transfer(peer);
   forwarding_.links.on_transfer(peer);
-  backup_.on_transfer(peer);
+  backup_.on_transfer(peer, since);
 }
 
 void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {

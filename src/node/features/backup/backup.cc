@@ -112,9 +112,9 @@ void Backup::on_message(const BackupMessage& message, NodeId from) {
   }
 }
 
-void Backup::on_transfer(NodeId peer) {
+void Backup::on_transfer(NodeId peer, Instant since) {
   if (leaderless_) {
-    leaderless_->on_transfer(peer);
+    leaderless_->on_transfer(peer, since);
   }
 }
 

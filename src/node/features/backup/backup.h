@@ -41,7 +41,7 @@ class Backup {
   void drain(Output& out);
   void on_cursor(CursorDone done);
   void on_message(const BackupMessage& message, NodeId from);
-  void on_transfer(NodeId peer);
+  void on_transfer(NodeId peer, Instant since);
   void close(Output& out);
 
  private:

@@ -18,6 +18,8 @@ constexpr std::size_t kMaxAskedRanges = 512;
 // Requests that are late by less than this are made up for.
 constexpr Duration kPageBurst = 2ms;
 // `kvorum export` gives up after 60 s of silence.
+constexpr Duration kKeepaliveInterval = 20s;
+// A page that has not begun to arrive by then may be lost, while others keep the link busy.
 constexpr Duration kMaxWaitForBusyLink = 50s;
 
 // The fewest replicas that have a write which was acknowledged under the keyspace's policies.
@@ -60,7 +62,13 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
   const auto now = deps_.runtime.now().mono;
   waits_since_ = waits_since_.value_or(now);
   deadline_ = deadline_.value_or(now + deps_.runtime.options().request_timeout);
+  keepalive_at_ = keepalive_at_.value_or(now + kKeepaliveInterval);
   needs_wake_ = !is_settled();
+  if (needs_wake_ && is_keepalive_due()) {
+    needs_wake_ = false;
+    keepalive_at_.reset();
+    return Page{asked_.front().range.partition, {}};
+  }
   if (!read_own_replica(*keyspace) || needs_wake_) {
     return std::nullopt;
   }
@@ -77,6 +85,7 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
     return std::nullopt;
   }
   waits_since_.reset();
+  keepalive_at_.reset();
   return merge(*keyspace, asked.range).map([](Page page) {
     return std::optional(std::move(page));
   });
@@ -86,20 +95,19 @@ void LeaderlessCopy::drain() {
   pause_.cancel();
   while (!asked_.empty() && ask_next()) {
   }
-  if (needs_wake_ && is_settled()) {
+  if (needs_wake_ && (is_settled() || is_keepalive_due())) {
     needs_wake_ = false;
     deps_.runtime.wake(conn_);
   }
 }
 
-void LeaderlessCopy::on_transfer(NodeId peer) {
+void LeaderlessCopy::on_transfer(NodeId peer, Instant since) {
   const auto is_open = [&](const auto& query) {
     return query.first == peer && !deps_.cluster.queries.is_answered(owner_, query.second);
   };
-  if (deadline_ && !silent_.contains(peer) &&
+  if (deadline_ && since <= *waits_since_ + kMaxWaitForBusyLink && !silent_.contains(peer) &&
       std::ranges::any_of(asked_.front().queries, is_open)) {
-    const auto wanted = deps_.runtime.now().mono + deps_.runtime.options().request_timeout;
-    deadline_ = std::max(*deadline_, std::min(wanted, *waits_since_ + kMaxWaitForBusyLink));
+    deadline_ = deps_.runtime.now().mono + deps_.runtime.options().request_timeout;
   }
 }
 
@@ -169,6 +177,10 @@ bool LeaderlessCopy::is_settled() const {
            return silent_.contains(query.first) ||
                   deps_.cluster.queries.is_answered(owner_, query.second);
          });
+}
+
+bool LeaderlessCopy::is_keepalive_due() const {
+  return deps_.runtime.now().mono >= keepalive_at_.value_or(Instant::max());
 }
 
 bool LeaderlessCopy::read_own_replica(const Keyspace& keyspace) {

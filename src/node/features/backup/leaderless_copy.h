@@ -34,13 +34,14 @@ class LeaderlessCopy {
                  std::set<std::string> probed = {});
 
   bool is_done() const { return plan_.empty() && asked_.empty(); }
-  // Returns nothing while it waits for replicas; the connection is then woken.
+  // Returns nothing while it waits for replicas; the connection is then woken. A long wait
+  // yields empty pages, so that the client does not give up.
   Result<std::optional<Page>> next_page();
   // Forgets the open queries.
   void close() { deps_.cluster.queries.take(owner_); }
   void drain();
   // A long message from or to the peer is making progress, and its page may be that or behind it.
-  void on_transfer(NodeId peer);
+  void on_transfer(NodeId peer, Instant since);
   bool may_have_keys(const std::string& keyspace) const { return with_keys_.contains(keyspace); }
   // One for each replica that was not read completely, in the keyspaces that have keys and may
   // therefore lack an acknowledged write.
@@ -60,6 +61,7 @@ class LeaderlessCopy {
   void ask_replicas(const Keyspace& keyspace, AskedRange& asked, bool is_ahead);
   // Whether the oldest range has all the answers that it will get.
   bool is_settled() const;
+  bool is_keepalive_due() const;
   // Returns whether this node's replica has answered.
   bool read_own_replica(const Keyspace& keyspace);
   // Returns false if a replica found the page too large to be read ahead.
@@ -83,6 +85,7 @@ class LeaderlessCopy {
   std::set<std::string> with_keys_;
   std::set<std::string> without_quorum_;  // at least W replicas of some page were missing
   std::optional<Instant> waits_since_;    // the client, for its next page
+  std::optional<Instant> keepalive_at_;
 
   // Of the oldest range.
   std::optional<Instant> deadline_;  // once the client waits for it

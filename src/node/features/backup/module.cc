@@ -227,9 +227,9 @@ void BackupModule::on_cursor(CursorDone done) {
   }
 }
 
-void BackupModule::on_transfer(NodeId peer) {
+void BackupModule::on_transfer(NodeId peer, Instant since) {
   if (backup_ != nullptr) {
-    backup_->on_transfer(peer);
+    backup_->on_transfer(peer, since);
   }
 }
 

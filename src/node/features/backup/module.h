@@ -35,7 +35,7 @@ class BackupModule {
   bool on_query(const Query& query);
   void on_cursor(CursorDone done);
   void on_fetched() { pages_.on_fetched(); }
-  void on_transfer(NodeId peer);
+  void on_transfer(NodeId peer, Instant since);
   void on_disconnect(ConnId conn);
   void drain(Output& out);
 

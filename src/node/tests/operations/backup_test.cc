@@ -333,7 +333,7 @@ TEST_F(Backups, MergeLeaderlessReplicasAndNameTheMissingOnes) {
 TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
   run(cluster_, 1, {"SELECT fast", "SET k v"});
   // Node 2 gets the first request for a page late, while the link to `busy` makes progress.
-  const auto warnings_after = [&](Duration delay, NodeId busy) {
+  const auto warnings_after = [&](Duration delay, NodeId busy, bool is_one_message = true) {
     std::optional<Query> held;
     std::optional<Instant> due;
     cluster_.intercept = [&](const Query& query) {
@@ -349,7 +349,7 @@ TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
     const auto file = download(cluster_, 1, ConnId(), [&] {
       const auto now = cluster_.now();
       if (held && now.mono < *due) {
-        cluster_.node(1).node->moving(busy, *due - delay, now);
+        cluster_.node(1).node->moving(busy, is_one_message ? *due - delay : now.mono, now);
       } else if (held) {
         cluster_.node(2).node->step(*std::exchange(held, {}), now);
       }
@@ -360,7 +360,8 @@ TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
   const auto lacks_node_2 = ElementsAre(HasSubstr("only node 2 had"));
   EXPECT_THAT(warnings_after(20s, NodeId(2)), IsEmpty());
   EXPECT_THAT(warnings_after(20s, NodeId(3)), lacks_node_2);
-  EXPECT_THAT(warnings_after(70s, NodeId(2)), lacks_node_2);
+  EXPECT_THAT(warnings_after(70s, NodeId(2)), IsEmpty()) << "and no piece takes 60 s";
+  EXPECT_THAT(warnings_after(70s, NodeId(2), false), lacks_node_2) << "the request may be lost";
 }
 
 TEST_F(Backups, RestoredLeaderlessKeysServeSessionsRefillAndStayDeleted) {
