@@ -40,6 +40,9 @@ class Downlink:
         self.free_at = 0.0
         self.busy_since: float | None = None  # the first full read under the limit
 
+    def limit(self, mbit: int, round_trip_ms: int) -> None:
+        self.bytes_per_second, self.delay = mbit * MB / 8, round_trip_ms / 2000
+
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
             far_reader, far_writer = await asyncio.open_connection("127.0.0.2", self.port)
@@ -75,20 +78,26 @@ class Downlink:
 
 
 class ProxiedCluster:
+    host, peer_address = "127.0.0.1", "127.0.0.2"  # that peers dial, and that a node listens at
+
     def __init__(self, nodes: int, settings: str = "") -> None:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvorum-test-"))
         self.base = free_base_port(nodes)
         self.links = {node: Downlink(self.port(node) + 1000) for node in range(1, nodes + 1)}
         self.servers: dict[int, subprocess.Popen[bytes]] = {}
         self.is_closed = threading.Event()
-        self.proxies = threading.Thread(target=lambda: asyncio.run(self.serve()), daemon=True)
+        self.proxies = threading.Thread(target=self.relay, daemon=True)
         self.proxies.start()
         (self.folder / "cluster.toml").write_text(
             f'cluster = "{os.urandom(7).hex()}"\ndatabases = 2\n{settings}\n' + "".join(
-                f"[[node]]\nid = {node}\nresp_port = {self.port(node)}\npeer_port = {link.port}\n"
+                f'[[node]]\nid = {node}\nhost = "{self.host}"\n'
+                f"resp_port = {self.port(node)}\npeer_port = {link.port}\n"
                 for node, link in self.links.items()))
         for node in self.links:
             self.start(node)
+
+    def relay(self) -> None:
+        asyncio.run(self.serve())
 
     async def serve(self) -> None:
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)  # cancelled connections
@@ -112,7 +121,8 @@ class ProxiedCluster:
         with open(self.folder / f"{node}.log", "ab") as log:
             self.servers[node] = subprocess.Popen(
                 [BINARY, "server", "--node", str(node), "--config", self.folder / "cluster.toml",
-                 "--init", "--data", self.folder / str(node), "--bind-peers", "127.0.0.2"],
+                 "--init", "--data", self.folder / str(node), "--bind", "127.0.0.1",
+                 "--bind-peers", self.peer_address],
                 stdout=log, stderr=log)
 
     def kill(self, node: int) -> None:
@@ -150,7 +160,7 @@ class ProxiedCluster:
 
     def limit(self, mbit: int, round_trip_ms: int) -> None:
         for link in self.links.values():
-            link.bytes_per_second, link.delay = mbit * MB / 8, round_trip_ms / 2000
+            link.limit(mbit, round_trip_ms)
         threading.Event().wait(MEASURING_SECONDS)
 
     def fill(self, node: int, size_mb: int, written_mb: int = 0, keyspace: str = "main") -> int:
@@ -192,6 +202,7 @@ class Outcome:
     added_p99_ms: float  # of the writes to another database at the receiver
     errors: list[str]
     elections: int
+    size_bytes: int
 
 
 def follower(cluster: ProxiedCluster, size_mb: int, written_mb: int) -> Transfer:
@@ -283,26 +294,30 @@ def p99_ms(seconds: list[float]) -> float:
 
 
 def measure(case: str, mbit: int, round_trip_ms: int, size_mb: int, settings: str = "") -> Outcome:
-    nodes, prepare = CASES[case]
+    with contextlib.closing(ProxiedCluster(CASES[case][0], settings)) as cluster:
+        return measure_in(cluster, case, mbit, round_trip_ms, size_mb)
+
+
+def measure_in(cluster: ProxiedCluster, case: str, mbit: int, round_trip_ms: int,
+               size_mb: int) -> Outcome:
     errors: list[str] = []
-    with contextlib.closing(ProxiedCluster(nodes, settings)) as cluster:
-        for keyspace in "main", "1":
-            cluster.lead(SENDER, keyspace)
-        transfer = prepare(cluster, size_mb)
-        for keyspace in "main", "1":
-            cluster.lead(transfer.sender, keyspace)
-        link = cluster.links[transfer.receiver]
-        cluster.limit(mbit, round_trip_ms)
-        terms, carried, link.busy_since = cluster.terms(transfer.sender), link.carried, None
-        with neighbour(cluster, transfer.receiver, errors) as during:
-            transfer.run()
-            assert link.busy_since is not None
-            took = time.monotonic() - link.busy_since
-        elections = cluster.terms(transfer.sender) - terms
-        cluster.settle(transfer.sender)
-        carried = link.carried - carried
-        with neighbour(cluster, transfer.receiver, errors) as afterwards:
-            threading.Event().wait(MEASURING_SECONDS)
+    for keyspace in "main", "1":
+        cluster.lead(SENDER, keyspace)
+    transfer = CASES[case][1](cluster, size_mb)
+    for keyspace in "main", "1":
+        cluster.lead(transfer.sender, keyspace)
+    link = cluster.links[transfer.receiver]
+    cluster.limit(mbit, round_trip_ms)
+    terms, carried, link.busy_since = cluster.terms(transfer.sender), link.carried, None
+    with neighbour(cluster, transfer.receiver, errors) as during:
+        transfer.run()
+        assert link.busy_since is not None
+        took = time.monotonic() - link.busy_since
+    elections = cluster.terms(transfer.sender) - terms
+    cluster.settle(transfer.sender)
+    carried = link.carried - carried
+    with neighbour(cluster, transfer.receiver, errors) as afterwards:
+        threading.Event().wait(MEASURING_SECONDS)
     return Outcome(transfer.size_bytes / took / link.bytes_per_second,
                    carried / transfer.size_bytes, p99_ms(during) - p99_ms(afterwards), errors,
-                   elections)
+                   elections, transfer.size_bytes)
