@@ -53,6 +53,14 @@ void set_unsent_limit(Socket& socket, std::size_t bytes) {
   socket.set_option(UnsentLimit(static_cast<int>(bytes)), ignored);
 }
 
+std::uint32_t count_retransmits(Socket& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  const bool is_known =
+      getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
+  return is_known ? info.tcpi_total_retrans : 0;
+}
+
 NativeSocket::NativeSocket(Socket socket) : handle_(-1) {
   ErrorOf failed;
   handle_ = socket.release(failed);

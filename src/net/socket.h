@@ -33,6 +33,8 @@ void set_peer_options(Socket& socket);
 // stays in PeerQueue, where heartbeats overtake it.
 inline constexpr std::size_t kMaxPeerUnsentBytes = std::size_t{256} << 10;
 void set_unsent_limit(Socket& socket, std::size_t bytes);
+// The packets that TCP has resent on this connection.
+std::uint32_t count_retransmits(Socket& socket);
 
 // "127.0.0.1:4711"; empty if the connection is gone. Both ends of a Unix socket are "PATH:0". They
 // take a native handle.

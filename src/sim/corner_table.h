@@ -430,6 +430,9 @@ inline constexpr Corner kCommonCorners[] = {
     {"slow-write",
      "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
      "transfer=8 transfer_kb=10240 max_value_kb=5120 bandwidth_kb=1220"},
+    {"lossy-write",
+     "liveness=1 operations=0 faults_end_ms=0 nodes=3 distance_ms=150 "
+     "transfer=8 transfer_kb=10240 max_value_kb=5120 bandwidth_kb=2440 retransmit_ppm=20000"},
     {"overloaded-snapshot",
      "liveness=1 operations=0 faults_end_ms=0 nodes=3 "
      "transfer=9 transfer_kb=8192 log_keep_kb=256"},

@@ -13,6 +13,12 @@ constexpr std::size_t kMaxWindowBytes = std::size_t{32} << 20;
 // Their answers must fit into the receiver's socket.
 constexpr std::size_t kMaxUnansweredMarks = 512;
 constexpr Duration kRoundTripLifetime = 10s;
+// A lost packet delays all later answers by a round trip, and by another if its copy is lost too.
+constexpr int kResendRoundTrips = 2;
+// A window that shrank between two losses would stall at each of them.
+constexpr int kLossMemoryRoundTrips = 16;
+// Without answers, the window halves after so many round trips. Doubling it again takes one.
+constexpr int kHalfLifeRoundTrips = 32;
 
 std::size_t scaled_by(std::size_t bytes, Duration times, Duration over) {
   return static_cast<std::size_t>(static_cast<double>(bytes) * static_cast<double>(times.count()) /
@@ -26,9 +32,12 @@ bool DeliveryWindow::is_open() const {
          (!is_draining_ && in_flight_ < bytes_ && marks_.size() < kMaxUnansweredMarks);
 }
 
+Duration DeliveryWindow::allowed_time() const {
+  return *round_trip_ * (1 + (is_lossy_ ? kResendRoundTrips : 0)) + kQueueTime;
+}
+
 std::optional<std::size_t> DeliveryWindow::bytes_in(Duration time) const {
-  return round_trip_ ? std::optional(scaled_by(bytes_, time, *round_trip_ + kQueueTime))
-                     : std::nullopt;
+  return round_trip_ ? std::optional(scaled_by(bytes_, time, allowed_time())) : std::nullopt;
 }
 
 std::size_t DeliveryWindow::piece_bytes() const {
@@ -57,17 +66,28 @@ bool DeliveryWindow::on_answer(Instant now) {
     round_trip_ = took;
     round_trip_at_ = now;
   }
+  set_lossy(now <= retransmitted_at_ + kLossMemoryRoundTrips * *round_trip_ + kQueueTime);
+  confirmed_at_ = now;
   resize(mark, took);
-  const bool is_stuck = bytes_ == kMinWindowBytes && took > *round_trip_ + kQueueTime;
+  const bool is_stuck = bytes_ == kMinWindowBytes && took > allowed_time();
   is_draining_ = is_draining_ || is_stuck || now - round_trip_at_ > kRoundTripLifetime;
   return true;
+}
+
+// The window keeps its rate.
+void DeliveryWindow::set_lossy(bool is_lossy) {
+  const auto before = allowed_time();
+  if (std::exchange(is_lossy_, is_lossy) != is_lossy) {
+    bytes_ =
+        std::clamp(scaled_by(bytes_, allowed_time(), before), kMinWindowBytes, kMaxWindowBytes);
+  }
 }
 
 // The link has delivered `mark.in_flight` in that time. While there is hardly a queue, it could
 // have delivered more. One answer changes the window by at most its piece, so that neither a burst
 // nor a pause of the receiver misleads it.
 void DeliveryWindow::resize(const Mark& mark, Duration took) {
-  const auto allowed = *round_trip_ + kQueueTime;
+  const auto allowed = allowed_time();
   auto goal = scaled_by(mark.in_flight, allowed, took);
   if (took < allowed - kQueueTime / 2) {
     goal = std::max(goal, 2 * mark.in_flight);
@@ -76,6 +96,21 @@ void DeliveryWindow::resize(const Mark& mark, Duration took) {
     bytes_ = std::min({goal, bytes_ + mark.bytes, kMaxWindowBytes});
   } else if (took > allowed) {
     bytes_ = std::max({goal, bytes_ - std::min(bytes_, mark.bytes), kMinWindowBytes});
+  }
+}
+
+void DeliveryWindow::set_retransmits(std::uint32_t total, Instant now) {
+  if (std::exchange(retransmits_, total) != total && !KVORUM_MUTANT(kLossIsQueue)) {
+    retransmitted_at_ = now;
+  }
+}
+
+// The link may have slowed down meanwhile, and the whole window would then land in its buffers.
+void DeliveryWindow::expire(Instant now) {
+  const auto half_life = std::max(kHalfLifeRoundTrips * round_trip_.value_or(0s), kQueueTime);
+  while (bytes_ > kInitialBytes && now - confirmed_at_ > half_life) {
+    bytes_ = std::max(bytes_ / 2, kInitialBytes);
+    confirmed_at_ += half_life;
   }
 }
 

@@ -1,6 +1,7 @@
 // How many bytes of long frames may be on their way over one link. The receiver answers a mark
 // behind each piece, and the window follows the delivery rate that those answers show. It holds one
 // round trip plus kQueueTime, so the link stays full and other frames wait little in its buffers.
+// While TCP resends packets, it also holds what waits for them at the receiver.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +28,10 @@ class DeliveryWindow {
   void on_sent(std::size_t bytes, Instant now);
   // The oldest mark has been answered. Returns false if there is none.
   bool on_answer(Instant now);
+  // The connection's count of resent packets. Call it before the answers that arrive with it.
+  void set_retransmits(std::uint32_t total, Instant now);
+  // Shrinks the window for the time without answers. Call it before sending.
+  void expire(Instant now);
   // The link's rate may have changed.
   void forget_rate();
 
@@ -39,6 +44,9 @@ class DeliveryWindow {
     std::size_t in_flight = 0;  // with its piece
   };
 
+  // How long an answer may take. Requires round_trip_.
+  Duration allowed_time() const;
+  void set_lossy(bool is_lossy);
   void resize(const Mark& mark, Duration took);
 
   std::deque<Mark> marks_;  // unanswered
@@ -46,6 +54,10 @@ class DeliveryWindow {
   std::size_t bytes_ = kInitialBytes;
   std::optional<Duration> round_trip_;  // without a queue
   Instant round_trip_at_;
+  Instant confirmed_at_;  // the size of the window, by an answer or by expire()
+  std::uint32_t retransmits_ = 0;
+  Instant retransmitted_at_ = Instant::min();
+  bool is_lossy_ = false;
   // The link's own queue hides a longer round trip, so the window closes until the link is empty.
   bool is_draining_ = false;
 };

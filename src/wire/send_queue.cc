@@ -63,6 +63,7 @@ std::optional<SendQueue::Piece> SendQueue::take(Instant now) {
   if (!urgent_.empty()) {
     return take_frames(std::exchange(urgent_, {}));
   }
+  window_.expire(now);
   const auto none = streams_.end();
   auto oldest = none;
   auto next = none;

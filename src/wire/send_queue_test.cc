@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "base/prng.h"
 #include "wire/peer.h"
 
 namespace kvorum::wire::send_queue_test {
@@ -145,23 +146,47 @@ struct ModelLink {
     waits.clear();
     Duration used{};
     for (const auto end = now + length; now < end;) {
-      while (window.is_open()) {
+      for (window.expire(now); window.is_open();) {
         const auto bytes = std::min(window.piece_bytes(), kPartBytes);
         const auto takes = Duration(1s) * static_cast<std::int64_t>(bytes) / bytes_per_second;
         window.on_sent(bytes, now);
         waits.push_back(std::max(busy_until - now, Duration()));
         busy_until = now + waits.back() + takes;
         used += takes;
-        answers.push_back(busy_until + round_trip);
+        const int losses = most_losses(bytes);
+        retransmits += losses > 0 ? 1 : 0;
+        answers.push_back(busy_until + round_trip * (1 + losses));
       }
       now = std::max(now, answers.front());
       answers.pop_front();
+      window.set_retransmits(retransmits, now);
       window.on_answer(now);
     }
     std::ranges::sort(waits);
     return static_cast<double>(used.count()) / static_cast<double>(length.count());
   }
 
+  // Of any one segment of a piece.
+  int most_losses(std::size_t bytes) {
+    int most = 0;
+    for (std::size_t sent = 0; loss_per_mille > 0 && sent < bytes; sent += 1448) {
+      for (int losses = 1; prng.chance(loss_per_mille, 1000); ++losses) {
+        most = std::max(most, losses);
+      }
+    }
+    return most;
+  }
+  void pause(Duration length) {
+    for (; !answers.empty(); answers.pop_front()) {
+      now = std::max(now, answers.front());
+      window.on_answer(now);
+    }
+    now += length;
+  }
+
+  std::uint64_t loss_per_mille = 0;
+  Prng prng{1};
+  std::uint32_t retransmits = 0;
   DeliveryWindow window;
   Instant now{1s};
   Instant busy_until;
@@ -188,6 +213,35 @@ TEST(DeliveryWindowTest, FollowsALinkThatChanges) {
   EXPECT_LT(link.waits.back(), 100ms);
   link.run(12'500'000, 150ms, 3s);
   EXPECT_GT(link.run(12'500'000, 150ms, 2s), 0.85);
+}
+
+TEST(DeliveryWindowTest, FillsALinkThatLosesPackets) {
+  for (const std::int64_t rate : {1'250'000, 12'500'000}) {
+    for (const std::uint64_t loss : {1U, 5U, 20U}) {
+      ModelLink link;
+      link.loss_per_mille = loss;
+      EXPECT_GT(link.run(rate, 180ms, 30s), 0.8) << rate << ", " << loss;
+      link.loss_per_mille = 0;
+      link.run(rate, 180ms, 5s);
+      link.run(rate, 180ms, 2s);
+      EXPECT_LT(link.waits.back(), 100ms) << "the queue is short again once the losses end";
+    }
+  }
+}
+
+TEST(DeliveryWindowTest, DoesNotFloodALinkThatSlowedDownDuringAPause) {
+  ModelLink link;
+  link.run(125'000'000, 1ms, 2s);
+  link.pause(1s);
+  link.run(1'250'000, 1ms, 2s);
+  EXPECT_LT(link.waits.back(), 160ms);
+}
+
+TEST(DeliveryWindowTest, KeepsTheRateOfALongLinkThroughAShortPause) {
+  ModelLink link;
+  link.run(12'500'000, 150ms, 3s);
+  link.pause(2s);
+  EXPECT_GT(link.run(12'500'000, 150ms, 500ms), 0.95);
 }
 
 }  // namespace

@@ -210,6 +210,7 @@ void PeerLink::on_read(std::size_t count) {
 void PeerLink::on_answers(ByteView answers) {
   const auto now = Loop::now().mono;
   const bool was_delivering = out_.waiting().is_delivering(now);
+  out_.waiting().window().set_retransmits(count_retransmits(channel_.socket()), now);
   for (const char answer : answers) {
     if (!out_.waiting().on_answer(answer == static_cast<char>(wire::MarkAnswer::kLate), now)) {
       return fall("the peer sent data on a send-only link");

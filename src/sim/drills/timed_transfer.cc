@@ -93,6 +93,10 @@ class TimedTransfer {
   void create_neighbour();
   void write_to_neighbour(NodeId node);
   std::string disturbance(Kind kind, NodeId node, Term term_before);
+  // What the window allows for resent segments.
+  Duration resend_time() const {
+    return options_.retransmit_ppm > 0 ? 2 * check_.longest_round_trip() : Duration();
+  }
   Term term() const;
   void fill_leaderless(const Caller::Args& options);
   void download(const std::string& filled);
@@ -190,7 +194,7 @@ void TimedTransfer::write_to_neighbour(NodeId node) {
   }
   auto write = check_.begin(Kind::kWrite, node, *neighbour, "key");
   write.round_trips = 2;
-  write.extra_time = kMaxDisturbance;
+  write.extra_time = kMaxDisturbance + 3 * resend_time();  // it crosses lossy links three times
   caller_.call(
       {node, kNeighbourKeyspace}, {"SET", "key", "value"},
       [this, write](const wire::Reply& reply) {
@@ -220,7 +224,7 @@ std::string TimedTransfer::disturbance(Kind kind, NodeId node, Term term_before)
       continue;
     }
     auto& link = cluster_.network().slow_link(from, node);
-    if (const auto wait = link.take_longest_wait(); wait > kMaxDisturbance) {
+    if (const auto wait = link.take_longest_wait(); wait > kMaxDisturbance + resend_time()) {
       error = fmt::format("a packet waited {} ms for its link", wait / 1ms);
     }
     if (const auto queued = link.take_most_bulk();

@@ -11,6 +11,7 @@ constexpr Duration kRetry = 20ms;  // between attempts to connect
 // A sender notices a dead connection after a while, as with TCP's time-outs.
 constexpr Duration kNoticeMin = 100ms;
 constexpr Duration kNoticeMean = 500ms;
+constexpr std::size_t kTcpSegmentBytes = 1448;
 
 using std::chrono::microseconds;
 
@@ -27,7 +28,8 @@ Network::Link::Link(std::uint64_t seed, NodeId from, NodeId to)
       disorder(chance_of(seed, "packet disorder", number_of(from, to))),
       damages(chance_of(seed, "packet damage", number_of(from, to))),
       dials(chance_of(seed, "dial", number_of(from, to))),
-      notices(chance_of(seed, "silence noticed", number_of(from, to))) {}
+      notices(chance_of(seed, "silence noticed", number_of(from, to))),
+      resends(chance_of(seed, "segment resent", number_of(from, to))) {}
 
 Network::Network(EventQueue& events, Hosts& hosts, const Options& options)
     : events_(events),
@@ -71,6 +73,17 @@ void Network::update_rates() {
   }
 }
 
+// Each loss of a segment, or of its copy, costs a round trip.
+Duration Network::draw_resend_delay(Link& link, std::size_t bytes) {
+  int most_losses = 0;
+  for (std::size_t sent = 0; sent < bytes; sent += kTcpSegmentBytes) {
+    for (int losses = 1; chance(link.resends, options_.retransmit_ppm); ++losses) {
+      most_losses = std::max(most_losses, losses);
+    }
+  }
+  return most_losses * 2 * (microseconds(options_.delay_min_us) + travel_time(link));
+}
+
 SlowLink::Hooks Network::hooks_of(NodeId from, NodeId to) {
   const auto after_trip = [this, from, to](NodeId sender, NodeId receiver) {
     return [=, this](std::function<void()> then) {
@@ -86,6 +99,10 @@ SlowLink::Hooks Network::hooks_of(NodeId from, NodeId to) {
   return {.pass = [=, this](Bytes frames) { faults_.send(from, to, std::move(frames)); },
           .on_arrival = after_trip(from, to),
           .on_return = after_trip(to, from),
+          .draw_resend_delay =
+              [=, this](std::size_t bytes) {
+                return draw_resend_delay(links_.at({from, to}), bytes);
+              },
           .is_receiver_late = [=, this] { return hosts_.is_late(to); },
           .moving =
               [=, this](Instant since) {

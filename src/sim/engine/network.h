@@ -89,10 +89,11 @@ class Network {
     std::int64_t bytes_per_second = 0;  // 0: no limit
     std::int64_t sent_bytes = 0;
     std::unique_ptr<SlowLink> slow;
-    Prng delays, losses, duplicates, disorder, damages, dials, notices;
+    Prng delays, losses, duplicates, disorder, damages, dials, notices, resends;
   };
 
   SlowLink::Hooks hooks_of(NodeId from, NodeId to);
+  Duration draw_resend_delay(Link& link, std::size_t bytes);
   void update_rates();
   void try_link(NodeId from, NodeId to);
   void break_link(NodeId from, NodeId to, bool tell);

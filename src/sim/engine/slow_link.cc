@@ -34,11 +34,18 @@ void SlowLink::reset() {
   queue_.reset();
   buffered_.clear();
   buffered_bytes_ = 0;
+  delayed_.clear();
+  retransmits_ = 0;
   advance();
 }
 
 void SlowLink::advance() {
   const auto now = events_.now();
+  while (!delayed_.empty() && delayed_.front().first <= now) {
+    auto first = std::move(delayed_.front().second);
+    delayed_.pop_front();
+    pass_on(std::move(first));
+  }
   for (fill_buffers(); !buffered_.empty(); fill_buffers()) {
     const auto bytes = static_cast<std::int64_t>(buffered_.front().bytes);
     const auto end = rate_ == 0 ? now : first_began_ + Duration(1s) * bytes / rate_;
@@ -53,7 +60,7 @@ void SlowLink::advance() {
     buffered_bytes_ -= buffered_.front().bytes;
     auto first = std::move(buffered_.front());
     buffered_.pop_front();
-    pass_on(std::move(first));
+    transmit(std::move(first));
   }
   const auto state = queue_.state();
   most_bulk_ = std::max(most_bulk_, state.bulk_queued - state.bulk_sent);
@@ -79,6 +86,17 @@ void SlowLink::fill_buffers() {
   }
 }
 
+void SlowLink::transmit(Buffered buffered) {
+  const auto delay = hooks_.draw_resend_delay(buffered.bytes);
+  if (delay > Duration()) {
+    ++retransmits_;
+    events_.after(delay, [this] { advance(); });
+  } else if (delayed_.empty()) {
+    return pass_on(std::move(buffered));
+  }
+  delayed_.emplace_back(events_.now() + delay, std::move(buffered));
+}
+
 // A packet has whole frames, so a frame in parts travels with its last part.
 void SlowLink::pass_on(Buffered buffered) {
   auto& piece = buffered.piece;
@@ -90,6 +108,7 @@ void SlowLink::pass_on(Buffered buffered) {
   if (piece.is_marked) {
     hooks_.on_arrival([this] {
       hooks_.on_return([this, is_late = hooks_.is_receiver_late()] {
+        queue_.window().set_retransmits(retransmits_, events_.now());
         queue_.on_answer(is_late, events_.now());
         advance();
       });

@@ -1,5 +1,6 @@
 // The sending side of a connection with limited bandwidth: the server's own queue, and behind it
-// the buffers of the socket and the network, in which nothing overtakes.
+// the buffers of the socket and the network, in which nothing overtakes. What follows a lost
+// segment waits until TCP has resent that.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,8 @@ class SlowLink {
     std::function<void(std::function<void()>)> on_arrival;
     // The same for an answer that the receiver sends now.
     std::function<void(std::function<void()>)> on_return;
+    // How much later so many bytes arrive because TCP resends some of them.
+    std::function<Duration(std::size_t bytes)> draw_resend_delay;
     std::function<bool()> is_receiver_late;
     std::function<void(Instant since)> moving;  // for both ends
     std::function<void(const LinkState&)> report;
@@ -33,7 +36,7 @@ class SlowLink {
   void set_rate(std::int64_t bytes_per_second);
   // Whether packets must go through it.
   bool is_active() const { return rate_ > 0 || !is_empty(); }
-  bool is_empty() const { return buffered_.empty() && queue_.bytes() == 0; }
+  bool is_empty() const { return buffered_.empty() && delayed_.empty() && queue_.bytes() == 0; }
   // Returns false if the queue is full.
   bool send(wire::Route route, const Bytes& frames);
   // The connection has broken.
@@ -53,6 +56,7 @@ class SlowLink {
 
   void advance();
   void fill_buffers();
+  void transmit(Buffered buffered);
   void pass_on(Buffered buffered);
 
   EventQueue& events_;
@@ -61,6 +65,8 @@ class SlowLink {
   wire::SendQueue queue_;
   std::deque<Buffered> buffered_;
   std::size_t buffered_bytes_ = 0;
+  std::deque<std::pair<Instant, Buffered>> delayed_;  // by a resend, until then
+  std::uint32_t retransmits_ = 0;
   Instant first_began_;  // the transmission of the first of them
   Instant wake_at_ = Instant::max();
   std::uint64_t frame_number_ = 0;

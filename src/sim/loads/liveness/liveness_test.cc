@@ -69,6 +69,13 @@ TEST(LivenessTest, OneBusyReplicaDoesNotMultiplyTheTrafficOfALeaderlessBackup) {
   }
 }
 
+TEST(LivenessTest, ALargeWriteFillsALinkThatLosesPackets) {
+  auto options = draw(1);
+  ASSERT_TRUE(set(options, "corner=lossy-write"));
+  const auto outcome = run(options);
+  EXPECT_EQ(outcome.failure, Failure::kNone) << outcome.why;
+}
+
 // Many of its pages are no longer than a short message, which would not wait for the link.
 TEST(LivenessTest, ALeaderlessBackupDoesNotFillTheBuffersOfASlowLink) {
   auto options = draw(1);
