@@ -23,6 +23,7 @@ from slow_link_harness import BUFFER_BYTES, DEADLINE, Downlink, ProxiedCluster
 NEAR, FAR, DEVICE = "10.9.0.1", "10.9.0.2", "far"
 TUNSETIFF, BARE_IP_PACKETS = 0x400454CA, 0x1001
 MTU = 1500
+ROUND_TRIP_MS = 180
 BURST_PACKETS = 8  # of full size and in a row; they mark the start of a transfer
 PLAIN_PORT = 1999
 
@@ -41,13 +42,15 @@ def enter_namespace() -> None:
 
 
 class LossyCluster(ProxiedCluster):
-    """Its links lose packets in both directions, from limit() on."""
+    """Its links lose packets in both directions, from limit() on. They are long from the start,
+    because BBR would keep using an earlier, shorter round trip for 10 s."""
 
     host, peer_address = FAR, NEAR
 
     def __init__(self, nodes: int, settings: str, loss_percent: float, control: str) -> None:
         self.loss = loss_percent / 100
         self.plain = Downlink(PLAIN_PORT)
+        self.delay = ROUND_TRIP_MS / 2000
         self.bursts: collections.Counter[int] = collections.Counter()
         self.tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
         fcntl.ioctl(self.tun, TUNSETIFF, struct.pack("16sH", DEVICE.encode(), BARE_IP_PACKETS))
@@ -69,12 +72,12 @@ class LossyCluster(ProxiedCluster):
             wait = max(queue[0][0] - time.monotonic(), 0) if queue else 0.1
             if select.select([self.tun], [], [], wait)[0]:
                 packet = os.read(self.tun, MTU)
-                is_lost = self.plain.delay > 0 and dice.random() < self.loss
+                is_lost = self.plain.bytes_per_second > 0 and dice.random() < self.loss
                 if packet[0] == 0x45 and not is_lost:  # IPv4 without options
                     leaves = self.transmit(links.get(int.from_bytes(packet[22:24], "big")), packet)
                     swapped = packet[:12] + packet[16:20] + packet[12:16] + packet[20:]
                     if leaves is not None:
-                        heapq.heappush(queue, (leaves + self.plain.delay, next(numbers), swapped))
+                        heapq.heappush(queue, (leaves + self.delay, next(numbers), swapped))
             while queue and queue[0][0] <= time.monotonic():
                 os.write(self.tun, heapq.heappop(queue)[2])
 
@@ -91,6 +94,13 @@ class LossyCluster(ProxiedCluster):
             link.busy_since = now
         link.free_at = max(link.free_at, now) + len(packet) / link.bytes_per_second
         return link.free_at
+
+    def fill(self, node: int, size_mb: int, written_mb: int = 0, keyspace: str = "main") -> int:
+        """Saves time, and does not concern the receiver, which has yet to connect."""
+        delay, self.delay = self.delay, 0
+        keys = super().fill(node, size_mb, written_mb, keyspace)
+        self.delay = delay
+        return keys
 
     def limit(self, mbit: int, round_trip_ms: int) -> None:
         self.plain.limit(mbit, round_trip_ms)

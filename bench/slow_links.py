@@ -11,12 +11,11 @@ import itertools
 import os
 
 import systems  # first: it puts tests/e2e on the path
-from lossy_links import LossyCluster, congestion_controls, enter_namespace
+from lossy_links import ROUND_TRIP_MS, LossyCluster, congestion_controls, enter_namespace
 from slow_link_harness import CASES, measure, measure_in
 
 SECONDS = 12  # that the data of a case takes at the link's full rate
 LOSSY_CASES = ["long-write", "snapshot"]
-LOSSY_ROUND_TRIP_MS = 180
 LOSSY_SETTINGS = "election_timeout_ms = 1500"
 CUBIC_MB = 5  # it carries only about 100 KB/s at a loss of 2%
 
@@ -41,7 +40,7 @@ def print_lossy_links(cases: list[str], rates: list[int], losses: list[float],
         size_mb = CUBIC_MB if control == "cubic" else SECONDS * mbit // 8
         cluster = LossyCluster(CASES[case][0], LOSSY_SETTINGS, loss, control)
         with contextlib.closing(cluster):
-            outcome = measure_in(cluster, case, mbit, LOSSY_ROUND_TRIP_MS, size_mb)
+            outcome = measure_in(cluster, case, mbit, ROUND_TRIP_MS, size_mb)
             plain = cluster.share_of_plain_connection(outcome.size_bytes)
         print(f"| {case} | {control} | {mbit} | {loss:g} | {outcome.share_of_link:.0%} | "
               f"{outcome.share_of_link / plain:.0%} | {outcome.added_p99_ms:.0f} | "
