@@ -194,7 +194,7 @@ void TimedTransfer::write_to_neighbour(NodeId node) {
   }
   auto write = check_.begin(Kind::kWrite, node, *neighbour, "key");
   write.round_trips = 2;
-  write.extra_time = kMaxDisturbance + 3 * resend_time();  // it crosses lossy links three times
+  write.extra_time = kMaxDisturbance;
   caller_.call(
       {node, kNeighbourKeyspace}, {"SET", "key", "value"},
       [this, write](const wire::Reply& reply) {

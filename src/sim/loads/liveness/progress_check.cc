@@ -117,7 +117,9 @@ Duration ProgressCheck::limit(const TimedOperation& operation) const {
       operation.is_leaderless
           ? Duration()
           : (operation.round_trips * longest_round_trip() + script) / node::Overlap::kMaxInFlight;
-  return network + script + batching + operation.extra_time + kLocalWork;
+  // A request crosses up to three links, and each may resend a segment twice.
+  const auto resends = options().retransmit_ppm > 0 ? 3 * 2 * longest_round_trip() : Duration();
+  return network + script + batching + resends + operation.extra_time + kLocalWork;
 }
 
 Duration ProgressCheck::forwarding_time(const TimedOperation& operation) const {
