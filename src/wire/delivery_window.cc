@@ -63,7 +63,8 @@ bool DeliveryWindow::on_answer(Instant now) {
   in_flight_ -= mark.bytes;
   const auto took = std::max<Duration>(now - mark.sent_at, std::chrono::microseconds(1));
   if (!round_trip_ || took <= *round_trip_ || mark.in_flight == mark.bytes) {
-    round_trip_ = took;
+    const bool was_resent = round_trip_ && retransmitted_at_ > mark.sent_at;
+    round_trip_ = was_resent ? std::min(took, *round_trip_) : took;
     round_trip_at_ = now;
   }
   set_lossy(now <= retransmitted_at_ + kLossMemoryRoundTrips * *round_trip_ + kQueueTime);
