@@ -70,7 +70,8 @@ bool DeliveryWindow::on_answer(Instant now) {
   set_lossy(now <= retransmitted_at_ + kLossMemoryRoundTrips * *round_trip_ + kQueueTime);
   confirmed_at_ = now;
   resize(mark, took);
-  const bool is_stuck = bytes_ == kMinWindowBytes && took > allowed_time();
+  // With losses, TCP itself may be that slow, and draining would leave it idle.
+  const bool is_stuck = !is_lossy_ && bytes_ == kMinWindowBytes && took > allowed_time();
   is_draining_ = is_draining_ || is_stuck || now - round_trip_at_ > kRoundTripLifetime;
   return true;
 }
