@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/address.h"
 
@@ -54,11 +55,15 @@ void set_unsent_limit(Socket& socket, std::size_t bytes) {
 }
 
 std::uint32_t count_retransmits(Socket& socket) {
-  tcp_info info{};
+  // Words of the kernel's tcp_info, of which glibc declares only the beginning.
+  constexpr std::size_t kTotalRetrans = 25;
+  constexpr std::size_t kDsackDups = 54;
+  std::array<std::uint32_t, kDsackDups + 1> info{};
   socklen_t size = sizeof info;
-  const bool is_known =
-      getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
-  return is_known ? info.tcpi_total_retrans : 0;
+  if (getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, info.data(), &size) != 0) {
+    return 0;
+  }
+  return info[kTotalRetrans] - std::min(info[kDsackDups], info[kTotalRetrans]);
 }
 
 NativeSocket::NativeSocket(Socket socket) : handle_(-1) {

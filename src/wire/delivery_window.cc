@@ -102,7 +102,7 @@ void DeliveryWindow::resize(const Mark& mark, Duration took) {
 }
 
 void DeliveryWindow::set_retransmits(std::uint32_t total, Instant now) {
-  if (std::exchange(retransmits_, total) != total && !KVORUM_MUTANT(kLossIsQueue)) {
+  if (std::exchange(retransmits_, total) < total && !KVORUM_MUTANT(kLossIsQueue)) {
     retransmitted_at_ = now;
   }
 }
