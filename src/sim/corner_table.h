@@ -125,6 +125,31 @@ inline constexpr Corner kCommonCorners[] = {
      "once_percent=0 give_up_ms=8000 checkpoint_ms=50 log_keep_kb=1 slice_us=3 disk_mean_us=5000 "
      "delay_mean_us=2000 cut_ms=300 crash_ms=500 power_percent=100 fault_for_ms=400 "
      "faults_end_ms=5000"},
+    // Partitions are rewritten in short slices under writes and deletions, and the power fails.
+    {"rewrites",
+     "clients=8 operations=2000 keys=16 value_bytes=1000 think_us=10000 exec_percent=20 "
+     "read_percent=10 checkpoint_ms=30 slice_us=3 disk_mean_us=2000 crash_ms=200 power_percent=50 "
+     "fault_for_ms=50 faults_end_ms=4000"},
+    {"rewritten-collections",
+     "clients=8 operations=2000 keys=4 value_bytes=1000 think_us=10000 list_percent=40 "
+     "reader_percent=0 once_percent=0 checkpoint_ms=30 slice_us=3 crash_ms=300 fault_for_ms=50"},
+    // Snapshots, backups and full disks interrupt them.
+    {"abandoned-rewrites",
+     "clients=16 operations=3000 keys=32 value_bytes=1000 think_us=10000 read_percent=10 "
+     "give_up_ms=300 checkpoint_ms=20 log_keep_kb=1 slice_us=3 backup_ms=300 disk_full_ms=500 "
+     "cut_ms=200 crash_ms=400 fault_for_ms=100 faults_end_ms=4000"},
+    {"overtaken-rewrites",
+     "clients=16 operations=2000 keys=200 value_bytes=1000 think_us=10000 read_percent=10 "
+     "give_up_ms=300 checkpoint_ms=20 log_keep_kb=1 slice_us=3 cut_ms=100 fault_for_ms=60 "
+     "faults_end_ms=4000"},
+    // The data outgrows half of the memory budget meanwhile, and then all of it.
+    {"crowded-rewrites",
+     "clients=8 operations=1500 keys=64 value_bytes=4000 think_us=10000 memory_budget=200kb "
+     "checkpoint_ms=20 slice_us=3 crash_ms=500 fault_for_ms=50 faults_end_ms=3000"},
+    // Quarantines and repairs interrupt them.
+    {"repaired-rewrites",
+     "placed=2 nodes=4 member_ms=60000 partitions=1 corrupt_ms=300 checkpoint_ms=20 crash_ms=300 "
+     "fault_for_ms=50 faults_end_ms=8000"},
     // A node's own writes reach it inside a snapshot.
     {"missed-commits",
      "nodes=5 clients=16 operations=3000 keys=4 value_bytes=1000 read_percent=10 "

@@ -343,7 +343,9 @@ class Replacer {
         if (chunk + 1 == kChunks) {
           batch.operations.emplace_back(
               PutPartition{kPartition, fmt::format("{} {}", state + 1, attempt_)});
-          batch.operations.emplace_back(DropGeneration{kPartition, generation(state)});
+          batch.operations.emplace_back(
+              DropGeneration{kPartition, generation(state),
+                             state % 2 == 0 ? generation(state + 1) : Generation()});
           batch.sync = true;
         }
         EXPECT_TRUE(store.write({&batch}));

@@ -222,7 +222,8 @@ class MemStore final : public Store {
         [&](ByteView key) { rows.erase(Bytes(key)); });
   }
   void apply(const DropGeneration& op) {
-    partitions_[op.partition].generations.erase(op.generation);
+    auto& generations = partitions_[op.partition].generations;
+    generations.erase(generations.lower_bound(op.generation), generations.upper_bound(op.last()));
   }
   void apply(const PutPartition& op) { partitions_[op.partition].record = op.value; }
   void apply(const PutHardState& op) { partitions_[op.partition].hard_state = op.state; }

@@ -181,10 +181,7 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
     unflushed_.insert(changed.begin(), changed.end());
   }
   prepare_ingest(prepared);
-  auto done = commit(sync);
-  if (builder_.drops_range()) {
-    reclaimer_->on_dropped();
-  }
+  auto done = commit_with_drops(sync);
   return done ? make_room_in_memory(sync) : done;
 }
 

@@ -51,7 +51,9 @@ class BatchBuilder {
     batch_.Clear();
     extents_after_.clear();
     log_changes_.clear();
-    removes_rows_ = drops_range_ = enables_splitting_ = false;
+    removes_rows_ = enables_splitting_ = false;
+    drops_.clear();
+    dropped_partitions_.clear();
     changed_data_.clear();
     batch_.PutLogData(encode(mark));
   }
@@ -128,7 +130,8 @@ class BatchBuilder {
 
   rocksdb::WriteBatch& batch() { return batch_; }
   bool removes_rows() const { return removes_rows_; }
-  bool drops_range() const { return drops_range_; }
+  const std::vector<DropGeneration>& drops() const { return drops_; }
+  const std::vector<PartitionId>& dropped_partitions() const { return dropped_partitions_; }
   // The partitions whose rows or record it changes.
   const std::set<PartitionId>& changed_data() const { return changed_data_; }
   const std::vector<std::pair<PartitionId, LogExtent>>& extents_after() const {
@@ -192,7 +195,7 @@ class BatchBuilder {
   void to_pieces(const ChangeRows& op) {
     if (op.staging == Staging::kFirst) {
       changed_data_.insert(op.partition);
-      drop_pieces(op.partition, op.generation);
+      drop_pieces({op.partition, op.generation});
     }
     const auto before = pieces_.changes().size();
     pieces_.select(op.partition, op.generation);
@@ -230,16 +233,18 @@ class BatchBuilder {
   }
   void to_rows(const DropGeneration& op) {
     changed_data_.insert(op.partition);
-    removes_rows_ = drops_range_ = true;
-    const auto begin = keys::row_prefix(op.partition, op.generation);
-    batch_.DeleteRange(family(kData), begin, keys::after(begin));
-    drop_pieces(op.partition, op.generation);
+    removes_rows_ = true;
+    drops_.push_back(op);
+    batch_.DeleteRange(family(kData), keys::row_prefix(op.partition, op.generation),
+                       keys::after(keys::row_prefix(op.partition, op.last())));
+    drop_pieces(op);
   }
-  void drop_pieces(PartitionId partition, Generation generation) {
+  void drop_pieces(const DropGeneration& op) {
     if (pieces_.is_enabled()) {
-      const auto pieces = keys::piece_prefix(partition, generation);
-      batch_.DeleteRange(family(kData), pieces, keys::after(pieces));
-      pieces_.drop(pieces);
+      const auto begin = keys::piece_prefix(op.partition, op.generation);
+      const auto end = keys::after(keys::piece_prefix(op.partition, op.last()));
+      batch_.DeleteRange(family(kData), begin, end);
+      pieces_.drop(begin, end);
     }
   }
   void to_rows(const PutPartition& op) {
@@ -267,12 +272,13 @@ class BatchBuilder {
   void to_rows(const DropPartition& op) {
     ingestions_.erase(op.partition);
     changed_data_.insert(op.partition);
-    removes_rows_ = drops_range_ = true;
+    removes_rows_ = true;
+    dropped_partitions_.push_back(op.partition);
     batch_.Delete(family(kMeta), keys::partition_key(keys::kHardStatePrefix, op.partition));
     batch_.Delete(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition));
     const auto rows = keys::partition_key(keys::kRowPrefix, op.partition);
     batch_.DeleteRange(family(kData), rows, keys::after(rows));
-    pieces_.drop(rows);
+    pieces_.drop(rows, keys::after(rows));
   }
   template <class Other>
   void to_rows(const Other&) {}
@@ -326,7 +332,8 @@ class BatchBuilder {
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;
   std::vector<LogChange> log_changes_;
   bool removes_rows_ = false;
-  bool drops_range_ = false;
+  std::vector<DropGeneration> drops_;
+  std::vector<PartitionId> dropped_partitions_;
   std::set<PartitionId> changed_data_;
   std::map<PartitionId, std::uint64_t> ingestions_;  // the last number of each partition
   Bytes bytes_;

@@ -44,8 +44,9 @@ rocksdb::Status release_one_deletion_hold(Database& db) {
 
 }  // namespace
 
-void delete_obsolete_tables(rocksdb::DB& db) {
+void delete_obsolete_tables(rocksdb::DB& db, const std::function<void()>& change) {
   if (db.DisableFileDeletions().ok()) {
+    change();
     release_one_deletion_hold(db).PermitUncheckedError();  // scans the directory
   }
 }
@@ -209,7 +210,7 @@ Space FreeSpace::check() {
   const bool was_low = std::exchange(low_, free_ < needed());
   if (!low_) {
     expects_shrinking_ = false;
-    return {};
+    return {.spare = free_ - needed()};
   }
   expects_shrinking_ |= !was_low;
   const auto unflushed = backlog_().unflushed_bytes;

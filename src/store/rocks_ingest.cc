@@ -24,7 +24,7 @@ struct Contents {
   explicit Contents(const Batch& batch) : record(std::get<PutPartition>(batch.operations.back())) {
     for (const auto& operation : batch.operations) {
       if (const auto* drop = std::get_if<DropGeneration>(&operation)) {
-        dropped = drop->generation;
+        dropped = *drop;
       } else if (const auto* rows = std::get_if<ChangeRows>(&operation)) {
         generation = rows->generation;
         pieces.push_back(&rows->changes);
@@ -33,7 +33,7 @@ struct Contents {
   }
 
   const PutPartition& record;
-  std::optional<Generation> dropped;
+  std::optional<DropGeneration> dropped;
   Generation generation;
   std::vector<const RowChanges*> pieces;
 };
@@ -177,13 +177,16 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
     set_data_bytes(contents.record.partition, contents.record.data_bytes);
   }
   SplitValues::Edit pieces(split_values_);
-  auto ingested = ingester_.ingest(
-      checkpoint,
-      {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1, pieces});
-  if (contents.dropped) {
-    reclaimer_->on_dropped();
-  }
-  return ingested;
+  const auto before = db_->GetLatestSequenceNumber();
+  const auto on_ingested = [&] {
+    pieces.commit();
+    if (contents.dropped) {
+      reclaimer_->on_dropped(*contents.dropped, before);
+    }
+  };
+  return ingester_.ingest(
+      checkpoint, {*db_, families_[kData], *last ? big_endian<std::uint64_t>(**last) + 1 : 1,
+                   pieces, on_ingested});
 }
 
 std::map<PartitionId, std::uint64_t> Ingester::take_finished() {
@@ -239,13 +242,14 @@ rocksdb::Status Ingester::write_table(const Checkpoint& checkpoint, const Target
     status = table.Put(keys::ingestion_key(partition), keys::encode_ingestion(target.number));
   }
   if (status.ok() && contents.dropped) {
-    const auto begin = keys::row_prefix(partition, *contents.dropped);
-    status = table.DeleteRange(begin, keys::after(begin));
+    status = table.DeleteRange(keys::row_prefix(partition, contents.dropped->generation),
+                               keys::after(keys::row_prefix(partition, contents.dropped->last())));
   }
   if (status.ok() && contents.dropped && target.pieces.is_enabled()) {
-    const auto begin = keys::piece_prefix(partition, *contents.dropped);
-    status = table.DeleteRange(begin, keys::after(begin));
-    target.pieces.drop(begin);
+    const auto begin = keys::piece_prefix(partition, contents.dropped->generation);
+    const auto end = keys::after(keys::piece_prefix(partition, contents.dropped->last()));
+    status = table.DeleteRange(begin, end);
+    target.pieces.drop(begin, end);
   }
   target.pieces.select(partition, contents.generation);
   auto key = keys::row_prefix(partition, contents.generation);
@@ -293,7 +297,7 @@ rocksdb::Status Ingester::add_table(const Checkpoint& checkpoint, const Target& 
   options.write_global_seqno = false;
   auto status = target.db.IngestExternalFile(target.family, {path_}, options);
   if (status.ok()) {
-    target.pieces.commit();
+    target.on_ingested();
   }
   {
     const std::lock_guard lock(mutex_);

@@ -35,6 +35,7 @@ class Ingester {
     rocksdb::ColumnFamilyHandle* family;
     std::uint64_t number;  // counts the partition's ingestions
     SplitValues::Edit& pieces;
+    std::function<void()> on_ingested;  // runs before any later write to the partition
   };
 
   // `path` is where a table is written.

@@ -19,6 +19,7 @@ constexpr std::chrono::milliseconds kMaxReclaimDelay = std::chrono::minutes(2);
 constexpr std::chrono::milliseconds kReclaimPoll(100);
 // A range below this fraction of the minimum is not worth rewriting its neighbours.
 constexpr std::uint64_t kSmallRangeDivisor = 128;
+constexpr std::uint64_t kLeftoverDivisor = 3;
 
 // The first key behind the row's generation. A partition's shorter keys stand for themselves.
 Bytes after_generation_of(const Bytes& key) {
@@ -51,8 +52,27 @@ Reclaimer::~Reclaimer() {
 
 void Reclaimer::on_dropped() {
   const std::lock_guard lock(mutex_);
+  has_work_ = has_drops_ = true;
+  wake_.notify_one();
+}
+
+void Reclaimer::on_dropped(const DropGeneration& drop, rocksdb::SequenceNumber before) {
+  if (!drop.replaced_by) {
+    return on_dropped();
+  }
+  const std::scoped_lock lock(deleting_, mutex_);
+  replaced_.push_back({drop.partition,
+                       {rocks_keys::row_prefix(drop.partition, drop.generation),
+                        rocks_keys::row_prefix(drop.partition, drop.replaced_by)},
+                       before,
+                       db_.GetLatestSequenceNumber()});
   has_work_ = true;
   wake_.notify_one();
+}
+
+void Reclaimer::forget(PartitionId partition) {
+  const std::lock_guard lock(deleting_);
+  std::erase_if(replaced_, [&](const Replaced& one) { return one.partition == partition; });
 }
 
 bool Reclaimer::pause(std::chrono::milliseconds time) {
@@ -72,33 +92,77 @@ bool Reclaimer::await(const std::function<bool()>& is_done) {
 void Reclaimer::work() {
   FileShrinker::allow_waiting_on_this_thread();
   for (auto delay = kReclaimDelay; pause(delay);) {
-    {
-      const std::lock_guard lock(mutex_);
-      has_work_ = false;
-    }
-    const bool is_done = reclaim();
+    std::unique_lock lock(mutex_);
+    has_work_ = false;
+    const bool is_thorough = std::exchange(has_drops_, false);
+    lock.unlock();
+    delete_replaced();
+    const bool is_done = reclaim(is_thorough);
     // FreeSpace learns of the compactions with a delay, so it must also admit their next attempt.
     compacting_ = compacting_ && !is_done;
     delay = is_done ? kReclaimDelay : std::min(2 * delay, kMaxReclaimDelay);
-    std::unique_lock lock(mutex_);
+    lock.lock();
+    has_drops_ = has_drops_ || (is_thorough && !is_done);
     wake_.wait(lock, [&] { return stop_ || has_work_ || !is_done; });
   }
 }
 
+// Afterwards, all writes up to that one are durable and in tables, and no cursor precedes it.
+bool Reclaimer::await_flush_and_cursors(rocksdb::SequenceNumber sequence) {
+  rotation_wanted_ = true;
+  return await(
+      [&] { return !rotation_wanted_ && !is_flushing_() && !has_cursor_before(sequence); });
+}
+
+// The deletion of a table is durable at once, and ignores the snapshots of cursors.
+void Reclaimer::delete_replaced() {
+  std::unique_lock lock(deleting_);
+  if (replaced_.empty()) {
+    return;
+  }
+  const auto sequence = replaced_.back().after;
+  lock.unlock();
+  if (!await_flush_and_cursors(sequence)) {
+    return;
+  }
+  // Freeing their space is slow, and writes may be waiting for the lock.
+  delete_obsolete_tables(db_, [&] {
+    const std::lock_guard deleting(deleting_);
+    while (!replaced_.empty() && replaced_.front().after <= sequence) {
+      delete_tables(replaced_.front());
+      replaced_.erase(replaced_.begin());
+    }
+  });
+}
+
+// Those that it leaves are compacted later.
+void Reclaimer::delete_tables(const Replaced& replaced) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db_.GetLiveFilesMetaData(&tables);
+  // A compaction may have moved the tombstone into one of them. Other tables still need it.
+  const auto has_tombstone = [&](const rocksdb::LiveFileMetaData& table) {
+    return table.smallestkey >= replaced.range.begin && table.largestkey < replaced.range.end &&
+           table.largest_seqno > replaced.before;
+  };
+  if (std::ranges::none_of(tables, has_tombstone)) {
+    const rocksdb::Slice begin(replaced.range.begin);
+    const rocksdb::Slice end(replaced.range.end);
+    rocksdb::DeleteFilesInRange(&db_, data_, &begin, &end, false).PermitUncheckedError();
+  }
+}
+
 // Moves the tombstones down, level by level, until the rows under them are gone. Returns false if
-// it has to be repeated.
-bool Reclaimer::reclaim() {
+// it has to be repeated. That also rewrites the live rows beside them, so what rewrites have left
+// waits until it is a large part of all tables.
+bool Reclaimer::reclaim(bool is_thorough) {
   std::uint64_t all = 0;
   db_.GetIntProperty(data_, rocksdb::DB::Properties::kLiveSstFilesSize, &all);
   auto ranges = all < min_bytes_ ? Ranges() : find_dropped();
-  if (keep_large(ranges) < min_bytes_) {
+  if (keep_large(ranges) < std::max(min_bytes_, is_thorough ? 0 : all / kLeftoverDivisor)) {
     return true;
   }
   // For an older cursor, a compaction would copy the dropped rows instead of removing them.
-  const auto sequence = db_.GetLatestSequenceNumber();
-  rotation_wanted_ = true;
-  if (!await(
-          [&] { return !rotation_wanted_ && !is_flushing_() && !has_cursor_before(sequence); })) {
+  if (!await_flush_and_cursors(db_.GetLatestSequenceNumber())) {
     return false;
   }
   compacting_ = true;

@@ -1,9 +1,9 @@
 // Frees the disk space of dropped generations and partitions. RocksDB removes the rows under a
 // range tombstone only when a compaction happens to reach them, which on an idle node is never.
 //
-// It keeps no record of the drops. Its thread finds the dropped rows in the tables themselves, so
-// it also finds those from before a restart. It only compacts, and so cannot lose a row that is
-// written meanwhile, or that a cursor still reads.
+// Its thread finds the dropped rows in the tables themselves, so it also finds those from before a
+// restart. It compacts them, and so cannot lose a row that is written meanwhile, or that a cursor
+// still reads. Only the tables of generations that a rewrite has replaced are deleted unread.
 #pragma once
 
 #include <rocksdb/db.h>
@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "store/store.h"
 
 namespace kvorum::store {
 
@@ -34,6 +35,10 @@ class Reclaimer {
 
   // After a range tombstone was written or ingested. Any thread.
   void on_dropped();
+  // The same, before any later write to the partition. `before` precedes the tombstone.
+  void on_dropped(const DropGeneration& drop, rocksdb::SequenceNumber before);
+  // Before the partition is dropped, after which it may use any generation again.
+  void forget(PartitionId partition);
 
   // For the writing thread, which alone may flush the tombstones.
   bool wants_rotation() const { return rotation_wanted_; }
@@ -47,9 +52,19 @@ class Reclaimer {
     Bytes end;
   };
   using Ranges = std::vector<Range>;
+  struct Replaced {
+    PartitionId partition;
+    Range range;
+    // The sequence numbers between which the tombstone was written.
+    rocksdb::SequenceNumber before = 0;
+    rocksdb::SequenceNumber after = 0;
+  };
 
   void work();
-  bool reclaim();
+  void delete_replaced();
+  void delete_tables(const Replaced& replaced);
+  bool reclaim(bool is_thorough);
+  bool await_flush_and_cursors(rocksdb::SequenceNumber sequence);
   Ranges find_dropped() const;
   std::uint64_t keep_large(Ranges& ranges) const;
   bool has_cursor_before(rocksdb::SequenceNumber sequence) const;
@@ -65,9 +80,13 @@ class Reclaimer {
   std::atomic<bool> rotation_wanted_ = false;
   std::atomic<bool> compacting_ = false;
 
+  std::mutex deleting_;  // guards the next one, and is held while its tables are deleted
+  std::vector<Replaced> replaced_;
+
   std::mutex mutex_;  // guards what follows
   std::condition_variable wake_;
-  bool has_work_ = true;  // an earlier process may have left some
+  bool has_work_ = true;   // an earlier process may have left some
+  bool has_drops_ = true;  // other than those of rewrites
   bool stop_ = false;
 
   std::thread thread_;

@@ -1,5 +1,7 @@
 // Dropped data frees its disk space, although nothing else is written.
+#include <algorithm>
 #include <chrono>
+#include <set>
 #include <thread>
 
 #include "base/codec.h"
@@ -119,6 +121,99 @@ TEST_F(DroppedData, StaysForAnOpenCursorAndIsFreedAfterIt) {
   EXPECT_EQ(count(*cursor), kRows);
   cursor = nullptr;
   EXPECT_TRUE(shrinks_to(".sst", 10 * kRowBytes));
+}
+
+class ReplacedData : public DroppedData {
+ protected:
+  static constexpr Generation kCopy{5};
+
+  // Records are staged in tables only after the flush that follows the start.
+  void SetUp() override {
+    open();
+    for (Generation next = kFirst; !fs::exists(options_.path + "/0.CHECKPOINT");
+         next = next.next()) {
+      ASSERT_TRUE(write(*store_, {ChangeRows{kTwo, next, {}, Staging::kFirst}}));
+    }
+    ASSERT_TRUE(write(*store_, {PutPartition{kTwo, "record"}}));
+  }
+  void stage(Generation generation) {
+    for (int row = 0; row < kRows; ++row) {
+      ASSERT_TRUE(write(
+          *store_,
+          {ChangeRows{kOne, generation, RowChanges().put(fmt::format("{:04}", row), random_value()),
+                      row == 0 ? Staging::kFirst : Staging::kNext}}));
+    }
+    ASSERT_TRUE(write(*store_, {PutPartition{kOne, "staged"}}, true));
+  }
+  std::set<fs::path> large_tables() const {
+    std::set<fs::path> tables;
+    for (const auto& file : fs::directory_iterator(options_.path)) {
+      std::error_code deleted;
+      if (file.path().extension() == ".sst" &&
+          file.file_size(deleted) > 2 * options_.rotate_bytes && !deleted) {
+        tables.insert(file.path());
+      }
+    }
+    return tables;
+  }
+};
+
+TEST_F(ReplacedData, IsDeletedAfterTheLastCursorAndTheCopyIsNotCompacted) {
+  stage(kFirst);
+  const auto old_tables = large_tables();
+  stage(kCopy);
+  auto copied = large_tables();
+  std::erase_if(copied, [&](const auto& table) { return old_tables.contains(table); });
+  ASSERT_GT(copied.size(), 10U);
+  auto cursor = store_->rows(kOne, kFirst);
+  ASSERT_TRUE(ingest(*store_,
+                     {DropGeneration{kOne, kFirst, kCopy},
+                      ChangeRows{kOne, kCopy, RowChanges().erase("0300")}, PutPartition{kOne, "2"}})
+                  .value());
+  EXPECT_FALSE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2, 5s));
+  EXPECT_EQ(count(*cursor), kRows);
+  cursor = nullptr;
+  EXPECT_TRUE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2));
+  EXPECT_TRUE(std::ranges::includes(large_tables(), copied));
+  open();
+  EXPECT_EQ(count(*store_->rows(kOne, kFirst)), 0);
+  EXPECT_EQ(count(*store_->rows(kOne, kCopy)), kRows - 1);
+}
+
+TEST_F(ReplacedData, ThatOrdinaryCheckpointsWroteIsCompacted) {
+  fill(kOne);
+  stage(kCopy);
+  ASSERT_TRUE(write(*store_, {DropGeneration{kOne, kFirst, kCopy}, PutPartition{kOne, "2"}}));
+  EXPECT_TRUE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2));
+  EXPECT_EQ(count(*store_->rows(kOne, kCopy)), kRows);
+}
+
+TEST_F(ReplacedData, OfADroppedPartitionDoesNotTakeItsSuccessorsRecords) {
+  auto cursor = store_->rows(kTwo, kFirst);  // it delays the deletion
+  fill(kTwo);
+  ASSERT_TRUE(write(*store_, {DropGeneration{kOne, kFirst, kCopy}, PutPartition{kOne, "2"}}));
+  ASSERT_TRUE(write(*store_, {DropPartition{kOne}}));
+  stage(kSecond);
+  ASSERT_TRUE(write(*store_, {DropPartition{kTwo}}));
+  cursor = nullptr;
+  EXPECT_TRUE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2));
+  EXPECT_EQ(count(*store_->rows(kOne, kSecond)), kRows);
+}
+
+TEST_F(ReplacedData, IsNotDeletedBeforeTheSwitchIsDurable) {
+  options_.path = disk_->disk() + "/db";
+  options_.environment = &environment_;
+  open();
+  stage(kFirst);
+  stage(kCopy);
+  ASSERT_TRUE(write(*store_, {DropGeneration{kOne, kFirst, kCopy}, PutPartition{kOne, "2"}}));
+  EXPECT_TRUE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2));
+  disk_->cut_power_after(0);
+  store_ = nullptr;
+  disk_->restore(false, prng_);
+  open();
+  EXPECT_EQ(store_->partition_record(kOne).value(), "2");
+  EXPECT_EQ(count(*store_->rows(kOne, kCopy)), kRows);
 }
 
 TEST_F(DroppedData, InLogsIsFreedAlthoughAnIdlePartitionHasAnOlderEntry) {

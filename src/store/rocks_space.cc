@@ -35,6 +35,24 @@ void RocksStore::set_data_bytes(PartitionId partition, std::uint64_t bytes) {
   }
 }
 
+Result<void> RocksStore::commit_with_drops(bool sync) {
+  const auto& partitions = builder_.dropped_partitions();
+  for (const auto partition : partitions) {
+    reclaimer_->forget(partition);
+  }
+  const auto before = last_sequence_;
+  auto done = commit(sync);
+  for (const auto& drop : builder_.drops()) {
+    if (done && std::ranges::count(partitions, drop.partition) == 0) {
+      reclaimer_->on_dropped(drop, before);
+    }
+  }
+  if (!partitions.empty()) {
+    reclaimer_->on_dropped();
+  }
+  return done;
+}
+
 bool RocksStore::wants_rotation() const {
   return ingester_.wants_rotation() || (reclaimer_ && reclaimer_->wants_rotation());
 }

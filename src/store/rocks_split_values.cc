@@ -30,8 +30,8 @@ bool has_key_with_prefix(const std::map<Bytes, Bytes>& map, const Bytes& prefix)
 }
 
 template <class Map>
-void erase_keys_with_prefix(Map& map, const Bytes& prefix) {
-  map.erase(map.lower_bound(prefix), map.lower_bound(rocks_keys::after(prefix)));
+void erase_keys(Map& map, const Bytes& begin, const Bytes& end) {
+  map.erase(map.lower_bound(begin), map.lower_bound(end));
 }
 
 }  // namespace
@@ -75,16 +75,16 @@ ByteView SplitValues::Edit::split(ByteView key, ByteView value) {
   return value.substr(0, kPieceBytes);
 }
 
-void SplitValues::Edit::drop(const Bytes& prefix) {
-  erase_keys_with_prefix(changes_, prefix);
-  erase_keys_with_prefix(sizes_, prefix);
-  dropped_.push_back(prefix);
+void SplitValues::Edit::drop(const Bytes& begin, const Bytes& end) {
+  erase_keys(changes_, begin, end);
+  erase_keys(sizes_, begin, end);
+  dropped_.emplace_back(begin, end);
 }
 
 void SplitValues::Edit::commit() {
   const std::lock_guard lock(values_.mutex_);
-  for (const auto& prefix : dropped_) {
-    erase_keys_with_prefix(values_.sizes_, prefix);
+  for (const auto& [begin, end] : dropped_) {
+    erase_keys(values_.sizes_, begin, end);
   }
   for (const auto& [key, size] : sizes_) {
     if (size.empty()) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -40,8 +41,8 @@ class SplitValues {
       return value.size() < checked_from_ ? value : split(key, value);
     }
     void erase(ByteView key) { put(key, {}); }
-    // The write deletes the range of all keys with this prefix.
-    void drop(const Bytes& prefix);
+    // The write deletes this range of keys.
+    void drop(const Bytes& begin, const Bytes& end);
 
     const Changes& changes() const { return changes_; }
     bool empty() const { return sizes_.empty() && dropped_.empty(); }
@@ -57,7 +58,7 @@ class SplitValues {
     std::size_t checked_from_ = SIZE_MAX;  // 0 if some row of the generation has pieces
     Changes changes_;
     std::map<Bytes, Bytes> sizes_;  // the new size records; empty: none
-    std::vector<Bytes> dropped_;
+    std::vector<std::pair<Bytes, Bytes>> dropped_;
   };
 
   // There is no way back: a whole value of kPieceBytes could meet the pieces of an earlier one.

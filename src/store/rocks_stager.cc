@@ -61,7 +61,7 @@ Stager::Overlaps Stager::overlaps_of(const Batches& batches, const std::set<Targ
     }
   });
   each_operation<DropGeneration>(batches, [&](const DropGeneration& op) {
-    added[{op.partition, op.generation}] = Overlap::kAny;
+    added[{op.partition, op.replaced_by ? kAllGenerations : op.generation}] = Overlap::kAny;
   });
   each_operation<DropPartition>(batches, [&](const DropPartition& op) {
     added[{op.partition, kAllGenerations}] = Overlap::kAny;

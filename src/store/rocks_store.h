@@ -197,6 +197,7 @@ class RocksStore final : public Store {
   Result<void> begin_log();
   Result<std::uint32_t> append(rocksdb::WriteBatch& batch, bool sync);
   Result<void> commit(bool sync);
+  Result<void> commit_with_drops(bool sync);
   Result<void> move_old_entries();
   void plan_move();
   Result<void> continue_move();

@@ -40,6 +40,11 @@ struct ChangeRows {
 struct DropGeneration {  // every row of it; cheap, its space is freed in the background
   PartitionId partition;
   Generation generation;
+  // If set, a rewrite has replaced it. All generations before this one are dropped, from
+  // `generation` on, and none of them is used again until the partition is dropped.
+  Generation replaced_by = {};
+
+  Generation last() const { return replaced_by ? Generation(replaced_by.value() - 1) : generation; }
 };
 struct PutPartition {  // the partition's state record (generation, applied index, ...); beside its
                        // rows, same batch
@@ -139,10 +144,11 @@ class RowCursor {
 
 // Of the disk.
 struct Space {
-  bool low = false;                 // no more is to be taken from clients but what frees some
-  std::uint64_t room = UINT64_MAX;  // while it is low: for what a node writes besides its votes
-  std::uint64_t needed = 0;         // while it is low: the free space below which it is
-  std::uint64_t missing = 0;        // of that
+  bool low = false;                  // no more is to be taken from clients but what frees some
+  std::uint64_t room = UINT64_MAX;   // while it is low: for what a node writes besides its votes
+  std::uint64_t needed = 0;          // while it is low: the free space below which it is
+  std::uint64_t missing = 0;         // of that
+  std::uint64_t spare = UINT64_MAX;  // while it is not low: what may be added before it is
 };
 
 // Thread: write() from one thread at a time (the disk thread); reads may run beside it on another

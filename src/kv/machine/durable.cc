@@ -148,7 +148,7 @@ bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
   }
   auto& out = batch.operations;
   if (dropped) {
-    out.push_back(store::DropGeneration{s.partition, *dropped});
+    out.push_back(*dropped);
   }
   for (auto& piece : encoder.take_pieces()) {
     out.push_back(store::ChangeRows{s.partition, record.generation, std::move(piece)});
@@ -164,6 +164,31 @@ void Machine::take_dirty(ByteView config, store::Batch& batch, bool with_digest)
 }
 
 bool Machine::has_stored_digest() const { return state_->has_stored_digest; }
+
+// Clients and scripts live on, but their records on disk go with the old generation.
+void Machine::State::leave_generation(Generation next) {
+  dropped = dropped.value_or(store::DropGeneration{partition, generation});
+  generation = next;
+  nodes.all_dirty();
+  once_clients.all_dirty();
+  scripts.all_dirty();
+}
+
+void Machine::begin_rewrite() { state_->rewriter.emplace(state_->table); }
+Rewriter* Machine::rewriter() { return state_->rewriter ? &*state_->rewriter : nullptr; }
+void Machine::cancel_rewrite() { state_->rewriter.reset(); }
+
+void Machine::finish_rewrite(Generation copy) {
+  auto& s = *state_;
+  CHECK(s.rewriter && !s.dropped && copy > s.generation);
+  s.rewriter.reset();
+  s.leave_generation(copy);
+  s.dropped->replaced_by = copy;
+  s.table.deletions().all_dirty();
+  if (!KVORUM_MUTANT(kRewriteWithoutFeed)) {
+    s.stored_feed.reset();
+  }
+}
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
@@ -384,7 +409,9 @@ bool Machine::matches(const ColdRow& asked, const std::optional<Bytes>& stored) 
          checksum(ByteView(*stored).substr(head.size())) == (*link)->value_sum();
 }
 
-Generation Machine::stored_generation() const { return state_->dropped.value_or(generation()); }
+Generation Machine::stored_generation() const {
+  return state_->dropped ? state_->dropped->generation : generation();
+}
 
 bool Machine::load_record(const Record& record) {
   auto& s = *state_;

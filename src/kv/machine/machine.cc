@@ -310,15 +310,11 @@ void Machine::State::flush(const Command& command, Version version) {
   if (checkpoint) {
     checkpoint->encoder.encode(INT64_MAX);
   }
+  rewriter.reset();
   const FeedRestart feed(table);
   garbage.push_back(table.drop(!legacy::flushes_absent_keys(command)));
   feed.start_in(table, version, log_time);
-  dropped = dropped.value_or(generation);
-  generation = generation.next();
-  // Clients live on, but their rows on disk go with the old generation.
-  nodes.all_dirty();
-  once_clients.all_dirty();
-  scripts.all_dirty();
+  leave_generation(generation.next());
 }
 
 void Machine::State::execute_for_client(const Command& command, Place place,
@@ -532,6 +528,7 @@ std::size_t Machine::memory_bytes() const {
 void Machine::drop_keys() {
   set_listener(nullptr);
   state_->checkpoint.reset();
+  state_->rewriter.reset();
   state_->garbage.push_back(state_->table.drop());
 }
 

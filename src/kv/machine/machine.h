@@ -31,6 +31,7 @@
 
 namespace kvorum::kv {
 
+class Rewriter;
 class Scripts;
 class Table;
 struct Feed;
@@ -226,6 +227,14 @@ class Machine {
   // A whole checkpoint at once.
   void take_dirty(ByteView config, store::Batch& batch, bool with_digest = false);
   bool has_stored_digest() const;  // in the last checkpoint that it began or loaded
+
+  // A rewrite copies the keys to another generation (kv/storage/rewriter.h). FLUSHDB ends it.
+  void begin_rewrite();
+  Rewriter* rewriter();  // null: none is in progress
+  // After Rewriter::copy(): the next checkpoint completes that generation, and drops the old one.
+  void finish_rewrite(Generation copy);
+  // After Rewriter::undo().
+  void cancel_rewrite();
 
   // Partition record: what a snapshot or a restart must know besides the rows.
   struct Record {

@@ -15,6 +15,7 @@
 #include "kv/machine/machine.h"
 #include "kv/machine/scrub.h"
 #include "kv/storage/checkpoint_encoder.h"
+#include "kv/storage/rewriter.h"
 #include "kv/storage/table.h"
 
 namespace kvorum::kv {
@@ -30,11 +31,12 @@ struct Machine::State {
   };
 
   struct Checkpoint {
-    Checkpoint(Table& table, std::optional<Generation> dropped_before, Record state_record)
+    Checkpoint(Table& table, std::optional<store::DropGeneration> dropped_before,
+               Record state_record)
         : encoder(table), dropped(dropped_before), record(std::move(state_record)) {}
 
     CheckpointEncoder encoder;
-    std::optional<Generation> dropped;
+    std::optional<store::DropGeneration> dropped;
     Record record;
   };
 
@@ -47,6 +49,7 @@ struct Machine::State {
   bool apply_run(const RunHead& head, LogPosition first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush(const Command& command, Version version);
+  void leave_generation(Generation next);
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
   // Runs the command inside a KV.ONCE, and returns its recorded reply.
   using RunInner = std::function<Bytes(const Command&)>;
@@ -74,11 +77,13 @@ struct Machine::State {
   std::uint32_t cluster_version = 0;  // see Machine::Record
   std::uint64_t changes = 0;          // see Machine::changes()
   Generation generation{1};
-  std::optional<Generation> dropped;     // the first generation dropped since the last checkpoint
+  std::optional<store::DropGeneration>
+      dropped;  // from the first generation dropped since the last checkpoint
   std::optional<Checkpoint> checkpoint;  // that is being encoded
-  std::vector<Command> prepared;         // reused from run to run
-  std::vector<KeyRef> first_keys;        // of the next few of them
-  std::vector<Rows> garbage;             // what FLUSHDB left behind, freed in slices
+  std::optional<Rewriter> rewriter;
+  std::vector<Command> prepared;   // reused from run to run
+  std::vector<KeyRef> first_keys;  // of the next few of them
+  std::vector<Rows> garbage;       // what FLUSHDB left behind, freed in slices
   Scripts scripts;
   std::shared_ptr<const Feed> stored_feed;  // as of the last checkpoint
   Scrubber scrubber;

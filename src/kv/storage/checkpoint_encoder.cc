@@ -21,7 +21,7 @@ constexpr std::size_t kPrefetchDistance = 8;
 
 CheckpointEncoder::CheckpointEncoder(Table& table)
     : table_(table), first_piece_bytes_(std::min(table.dirty_bytes(), kCheckpointPieceBytes)) {
-  CHECK(table.encoder_ == nullptr && table.undo_ == nullptr);
+  CHECK(table.encoder_ == nullptr && table.rewriter_ == nullptr && table.undo_ == nullptr);
   table.release_detached(table.detached_.size());
   deleted_.swap(table.gone_);
   positions_.swap(table.dirty_);

@@ -203,6 +203,7 @@ class Chunks {
   static bool free_some(std::vector<boost::intrusive_ptr<Node>>& loose, std::size_t count);
 
  private:
+  friend class Rewriter;
   friend class Scrubber;
   static constexpr std::size_t kHugeBytes = std::size_t{32} << 10;
 

@@ -49,6 +49,7 @@ class Deletions {
 
   // The record to store, if it changed since the last call.
   std::optional<Bytes> take_dirty();
+  void all_dirty() { dirty_ = true; }
   // False: the record is malformed.
   bool load(ByteView stored);
 

@@ -105,6 +105,7 @@ class Large {
   friend class ChunkDigests;
   friend class FieldTtls;
   friend class MemberFinder;
+  friend class Rewriter;
   friend class Scrubber;
   friend class SparseString;
   friend class Stream;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/work_containers.h"
 #include "kv/storage/checkpoint_encoder.h"
+#include "kv/storage/rewriter.h"
 #include "kv/storage/undo.h"
 
 namespace kvorum::kv {
@@ -450,10 +451,23 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
     dirty_row_bytes_ += row.bytes() - bytes_before;  // wraps around where the row shrank
     return;
   }
+  set_dirty(row, Rows::position(ref));
+}
+
+void Table::set_dirty(Row& row, std::uint64_t position) {
   row.set_dirty(true);
   row.set_parity(parity_);
-  dirty_.push_back(Rows::position(ref));
+  dirty_.push_back(position);
   dirty_row_bytes_ += row.bytes() + kDirtyOverhead;
+}
+
+void Table::set_clean(Row& row) {
+  row.set_dirty(false);
+  dirty_row_bytes_ -= row.bytes() + kDirtyOverhead;
+}
+
+void Table::add_to_rewriter(const KeyRef& ref, std::uint64_t amount) {
+  rewriter_->on_changed(ref, amount);
 }
 
 }  // namespace kvorum::kv

@@ -50,6 +50,7 @@ struct StoredRow {
 class CheckpointEncoder;
 class MemoryObserver;
 class MemoryScope;
+class Rewriter;
 class Undo;
 
 class Table {
@@ -227,6 +228,7 @@ class Table {
   friend Undo;
   friend class Scrubber;
   friend class CheckpointEncoder;
+  friend Rewriter;
 
   struct LastLookup {
     Rows::Link link = nullptr;
@@ -258,8 +260,14 @@ class Table {
   void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
     digest_ += amount;
     scrub_digest_ += amount * static_cast<std::uint64_t>(Rows::position(ref) < scrub_position_);
+    if (rewriter_ != nullptr) [[unlikely]] {
+      add_to_rewriter(ref, amount);
+    }
   }
+  void add_to_rewriter(const KeyRef& ref, std::uint64_t amount);
   void mark(const KeyRef& ref, Row& row, std::size_t bytes_before);
+  void set_dirty(Row& row, std::uint64_t position);
+  void set_clean(Row& row);  // its position stays in dirty_
   void chill(Rows::Link link);
   Rows::Link reshape(Rows::Link link, std::size_t value_size, Room room, std::size_t keep);
   Large* find_large(const Row& row);
@@ -290,8 +298,9 @@ class Table {
   std::size_t dirty_row_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;
   CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress
-  std::bitset<4096> long_keys_;           // by hash; a bit stays set until drop()
-  std::size_t longest_value_ = 0;         // since drop(), without large collections
+  Rewriter* rewriter_ = nullptr;
+  std::bitset<4096> long_keys_;    // by hash; a bit stays set until drop()
+  std::size_t longest_value_ = 0;  // since drop(), without large collections
   std::uint64_t expired_ = 0;
   std::uint64_t hand_ = 0;  // of the clock: a position among the rows
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold

@@ -110,7 +110,7 @@ void Disk::write_pending(std::vector<DiskDone>& done) {
   }
   const auto sync_time = is_timed ? std::optional(clock_() - began) : std::nullopt;
   const auto space = store_.space();
-  done.push_back(WriteDone{pending_.back().ticket, sync_time, space.missing});
+  done.push_back(WriteDone{pending_.back().ticket, sync_time, space.missing, space.spare});
   pending_.clear();
   tell_space(space, done);
 }

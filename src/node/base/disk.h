@@ -76,6 +76,7 @@ struct WriteDone {
   std::uint64_t ticket = 0;                          // all writes up to this one are done
   std::optional<Duration> sync_time = std::nullopt;  // if they were synced, and Disk has a clock
   std::uint64_t missing_space = 0;                   // store::Space::missing afterwards
+  std::uint64_t spare_space = UINT64_MAX;            // store::Space::spare
 };
 struct DiskSpace {  // whenever it gets low, after each RetryJob while it is, and when it is not any
                     // more. Writes that found no room wait inside Disk, in order

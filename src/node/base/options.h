@@ -89,6 +89,8 @@ struct Options {
   // A checkpoint of this size bypasses the log's write. A smaller one delays that write no more
   // than an ingestion would.
   std::size_t ingest_bytes = std::size_t{256} << 10;
+  // A partition with less data is never rewritten (node/replication/ordered/checkpoint/rewrite.h).
+  std::size_t rewrite_bytes = std::size_t{8} << 20;
   // Longer effects and transactions span several log entries of this size
   // (node/replication/ordered/series.h).
   std::size_t series_part_bytes = std::size_t{1} << 20;

@@ -70,7 +70,8 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
   options.write_window_bytes = static_cast<std::size_t>(from.write_window_kb) << 10;
   options.unwritten_bytes = static_cast<std::size_t>(from.unwritten_kb) << 10;
-  options.ingest_bytes = 200;   // so that checkpoints take both paths
+  options.ingest_bytes = 200;  // so that checkpoints take both paths
+  options.rewrite_bytes = seed % 2 == 0 ? 100 : options.rewrite_bytes;
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks
   if (from.password_ms > 0) {
     options.password = simulated_password(seed % kSimulatedPasswords);

@@ -104,7 +104,9 @@ bool ShortScans::strikes() {
 std::unique_ptr<store::RowCursor> ShortScans::rows(const store::Store& store, PartitionId partition,
                                                    Generation generation) {
   auto cursor = store.rows(partition, generation);
-  if (!strikes()) {
+  // A start only looks whether an interrupted rewrite has left any records.
+  const auto record = kv::Machine::decode(cursor->partition_record().value_or(Bytes()));
+  if ((record && record->generation != generation) || !strikes()) {
     return cursor;
   }
   return shorten(std::move(cursor), keys_or_chunks(*store.rows(partition, generation), random_));

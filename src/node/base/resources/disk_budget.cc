@@ -88,6 +88,7 @@ store::Batch DiskBudget::take_probe() {
 
 // Workers at other nodes can use up the reserve between two retries.
 void DiskBudget::on_written(const WriteDone& written) {
+  spare_ = written.spare_space;
   queue_.on_written(written.ticket);
   known_.missing = std::max(known_.missing, written.missing_space);
 }

@@ -11,6 +11,7 @@
 #include "node/base/output.h"
 #include "node/base/reserve.h"
 #include "node/base/resources/disk_queue.h"
+#include "node/base/resources/memory_plan.h"
 #include "node/base/runtime.h"
 #include "raft/message.h"
 #include "store/store.h"
@@ -45,6 +46,10 @@ class DiskBudget {
   // Whether the logs may stay behind until the disk recovers.
   bool holds_up_logs() const { return has_dropped_entries_ || queue_.is_blocked(); }
   bool has_room(std::uint64_t bytes) const { return !known_.low || bytes <= known_.room; }
+  // Whether so much can be added without space becoming low.
+  bool can_spare(std::uint64_t bytes) const { return !known_.low && bytes <= spare_; }
+  // Partitions are rewritten one at a time.
+  SharedTotal& rewrites() { return rewrites_; }
   // Returns false if there is no room. A message without room is dropped as if the network had
   // lost it: its sender retries, and this node keeps voting.
   bool reserve(std::uint64_t bytes);
@@ -62,6 +67,8 @@ class DiskBudget {
  private:
   Runtime& runtime_;
   store::Space known_;
+  std::uint64_t spare_ = 0;
+  SharedTotal rewrites_;
   DiskQueue queue_;
   bool is_restricted_ = false;        // low or stalled
   bool has_dropped_entries_ = false;  // since space became low

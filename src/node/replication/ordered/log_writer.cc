@@ -104,6 +104,8 @@ bool LogWriter::persisted(std::uint64_t ticket, Now now) {
       checkpointer_.writer()->on_synced();
     } else if (flight.checkpoint == CheckpointWriter::Added::kCheckpoint) {
       integrity_.on_checkpoint_written(checkpointer_.on_written());
+    } else if (flight.checkpoint == CheckpointWriter::Added::kRewritten) {
+      checkpointer_.rewrite().on_written();
     }
     if (flight.repair) {
       integrity_.on_repair_written();

@@ -313,7 +313,21 @@ bool Partition::is_idle() const {
          !needs_drain();
 }
 
+void Partition::rewrite(store::Batch& batch, Now now) {
+  checkpointer_.allow_rewrites(!integrity_.doubts_digest() && !snapshots_.is_receiving());
+  auto& rewrite = checkpointer_.rewrite();
+  if (!is_locked() && rewrite.is_slice_due(now.mono)) {
+    worker_.start(Worker::Task::kCheckpoint, [this, &rewrite, now] {
+      rewrite.run_slice(checkpointer_.is_rewrite_urgent(), now.mono);
+    });
+  }
+  if (rewrite.drain(batch)) {
+    log_.add_checkpoint(CheckpointWriter::Added::kRewritten);
+  }
+}
+
 void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
+  rewrite(batch, now);
   if (!is_locked()) {
     // A wrong digest must not prevent the next start.
     const bool is_doubted = integrity_.doubts_digest();

@@ -237,6 +237,7 @@ class Partition {
   void restore_fetched();
   void note_markers();
   void apply();
+  void rewrite(store::Batch& batch, Now now);
   void checkpoint(Output& out, store::Batch& batch, Now now);
   void check_integrity(Output& out, store::Batch& batch, Now now);
 

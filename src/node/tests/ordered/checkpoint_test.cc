@@ -15,6 +15,7 @@ class Checkpoints : public testing::Test {
   static void tune(Options& options) {
     options.checkpoint_interval = 200ms;
     options.ingest_bytes = 1;
+    options.rewrite_bytes = SIZE_MAX;
     options.log_keep_bytes = 1;
   }
   void SetUp() override {
@@ -174,7 +175,10 @@ TEST_F(Checkpoints, WritesSlowDownGraduallyWhileTheyFallBehind) {
 }
 
 TEST(CheckpointTimers, MoveApartAfterAllReplicasHaveReachedTheSizeLimit) {
-  TestCluster cluster(3, 1, [](Options& options) { options.checkpoint_interval = 60s; });
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.checkpoint_interval = 60s;
+    options.rewrite_bytes = SIZE_MAX;
+  });
   const auto leader = cluster.wait_leader();
   const Bytes value(plan_memory(0).checkpoint_bytes / 32, 'v');
   for (int i = 0; i < 70; ++i) {

@@ -33,7 +33,12 @@ void include_earlier(store::Batch earlier, store::Batch& later) {
   auto& operations = later.operations;
   if (drops(later)) {      // the generation of all earlier changes
     if (drops(earlier)) {  // so the disk never had it
-      operations.front() = earlier.operations.front();
+      auto drop = std::get<store::DropGeneration>(earlier.operations.front());
+      // But it has the copy of a rewrite.
+      if (drop.replaced_by) {
+        drop.replaced_by = std::get<store::DropGeneration>(operations.front()).last().next();
+      }
+      operations.front() = drop;
     }
     return;
   }

@@ -19,7 +19,7 @@ namespace kvorum::node {
 class CheckpointWriter {
  public:
   // What the iteration's batch has received, and must be reported back once it is written.
-  enum class Added : std::uint8_t { kNothing, kSync, kCheckpoint };
+  enum class Added : std::uint8_t { kNothing, kSync, kCheckpoint, kRewritten };
 
   // The machine has just begun the checkpoint.
   // `unwritten` is the previous checkpoint if that was never written. This one then includes it.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "kv/storage/rewriter.h"
 #include "model/cluster/meta.h"
 
 namespace kvorum::node {
@@ -18,6 +19,11 @@ constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while
 // leave memory.
 constexpr std::size_t kDirtyPart = 8;
 constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
+
+// Checkpoints are skipped only while one interval logs so many times Options::rewrite_bytes.
+constexpr std::size_t kBusyLogFactor = 2;
+constexpr std::size_t kStoredKeyOverhead = 12;
+constexpr std::int64_t kPercentSteps = 1024;
 
 // A cursor is reported within one checkpoint of its opening, plus a snapshot or a repair.
 constexpr std::size_t kRememberedCheckpoints = 3;
@@ -46,6 +52,7 @@ Result<void> Checkpointer::open(const store::Store& store) {
   remember(current_digests());
   timer_.set(runtime_.now().mono +
              staggered(runtime_.options().checkpoint_interval, runtime_.self(), state_.id));
+  rewrite_.open(store);
   return retention_.open(store);
 }
 
@@ -96,8 +103,87 @@ bool Checkpointer::has_much_to_write() const {
           memory_.available_to(state_.id) == 0);
 }
 
+// An abandoned rewrite is followed by one large checkpoint, so that must fit in memory too.
+bool Checkpointer::has_room_to_rewrite() const {
+  const auto budget = runtime_.options().memory_budget;
+  return !disk_.is_low() && (budget == 0 || memory_.used() <= budget / 2);
+}
+
+void Checkpointer::allow_rewrites(bool on) {
+  allows_rewrites_ =
+      on && state_.id != kMetaPartition && newest() >= checkpoint_wanted_ && !needs_checkpoint_;
+  if (rewrite_.is_active() && (!allows_rewrites_ || !has_room_to_rewrite())) {
+    rewrite_.abandon();
+  }
+}
+
+bool Checkpointer::can_rewrite() {
+  const auto& machine = *state_.machine;
+  // The switch writes all changed chunks, so a rewrite saves nothing on them.
+  if (!allows_rewrites_ || needs_checkpoint_ || has_tried_rewrite_ ||
+      machine.table().logical_bytes() < runtime_.options().rewrite_bytes || machine.cold() > 0 ||
+      machine.stored_generation() != machine.generation() ||
+      2 * machine.dirty_chunk_bytes() > machine.dirty_bytes() || !has_room_to_rewrite() ||
+      !disk_.can_spare(2 * memory_.used())) {
+    return false;
+  }
+  can_sort_ = can_sort_ ? *can_sort_ : kv::Rewriter::can_sort(machine.table());
+  return *can_sort_;
+}
+
+// Returns whether the checkpoint that is due is skipped for a rewrite, which begins now or later.
+bool Checkpointer::prefers_rewrite(Now now) {
+  if (!can_rewrite()) {
+    return false;
+  }
+  const auto& options = runtime_.options();
+  const auto& table = state_.machine->table();
+  const auto log = replay_.bytes();
+  if (timer_.is_due(now.mono) &&
+      log - replay_at_interval_ >= kBusyLogFactor * options.rewrite_bytes) {
+    replay_at_interval_ = log;
+    retention_.on_checkpoint();
+    timer_.set(now.mono + options.checkpoint_interval);
+  }
+  const auto data =
+      table.logical_bytes() - table.size() * (kv::Table::kKeyOverhead - kStoredKeyOverhead);
+  // Between 1.25 and 1.75 times the data, so that replicas and partitions take turns.
+  const auto percent =
+      125 +
+      staggered(Duration(kPercentSteps), runtime_.self(), state_.id).count() * 50 / kPercentSteps;
+  const auto limit = memory_.plan().replay_bytes;
+  const bool is_log_full = log >= data / 100 * static_cast<std::uint64_t>(percent) ||
+                           replay_.should_shrink(limit - limit / 4);
+  const auto step = next_rewrite_step({.data = data,
+                                       .changed = table.dirty_bytes(),
+                                       .log = log,
+                                       .may_wait = !timer_.is_due(now.mono) && !is_log_full});
+  if (step != RewriteStep::kRewrite) {
+    return step == RewriteStep::kWait;
+  }
+  if (!rewrite_.may_begin()) {
+    timer_.set(timer_.is_due(now.mono) ? now.mono + kPostponement : timer_.at());
+    return !replay_.should_shrink(limit);
+  }
+  has_tried_rewrite_ = true;
+  if (kv::Rewriter::can_sort(table)) {  // a slot may have grown while checkpoints were skipped
+    retention_.on_checkpoint();
+    rewrite_.begin(now.mono);
+  }
+  return rewrite_.is_active();
+}
+
 void Checkpointer::begin_if_due(bool allowed, Now now) {
   const auto& machine = *state_.machine;
+  if (rewrite_.is_active()) {
+    if (allowed && rewrite_.is_complete()) {
+      rewrite_.finish();
+      timer_.set(now.mono + runtime_.options().checkpoint_interval);
+      writing_.set(machine.dirty_bytes());
+      begin({}, now);
+    }
+    return;
+  }
   if (writer_ && writer_->is_stuck(now.mono) && allowed && newest() < machine.applied()) {
     writing_.set(writing_.bytes() + machine.dirty_bytes());
     return begin(writer_->take_unwritten(), now);
@@ -113,7 +199,7 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
     return;
   }
   const bool is_requested = is_required || timer_.is_due(now.mono);
-  if (!is_large && !is_requested) {
+  if ((!is_large && !is_requested) || (allowed && has_changes() && prefers_rewrite(now))) {
     return;
   }
   const auto step = next_checkpoint_step(
@@ -128,6 +214,7 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   timer_.set(step == CheckpointStep::kAwaitEviction ? std::min(timer_.at(), evict_until_)
              : step == CheckpointStep::kPostpone    ? now.mono + kPostponement
                                                     : now.mono + interval);
+  needs_checkpoint_ = needs_checkpoint_ && step != CheckpointStep::kSkip;
   // Without room, the log keeps the changes.
   if (step == CheckpointStep::kBegin && disk_.has_room(machine.dirty_bytes())) {
     writing_.set(machine.dirty_bytes());
@@ -137,6 +224,9 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
 
 void Checkpointer::begin(store::Batch unwritten, Now now) {
   replay_.set(0);
+  replay_at_interval_ = 0;
+  needs_checkpoint_ = has_tried_rewrite_ = false;
+  can_sort_.reset();
   begun_ = current_digests();
   state_.machine->begin_checkpoint(raft::encode(state_.config), stores_digests_);
   writer_.emplace(runtime_, disk_, state_, on_timer_, std::move(unwritten));
@@ -179,6 +269,9 @@ void Checkpointer::on_state_replaced() {
   durable_applied_ = state_.machine->applied();
   remember(current_digests());
   replay_.set(0);
+  replay_at_interval_ = 0;
+  can_sort_.reset();
+  rewrite_.on_state_replaced();
   retention_.on_state_replaced();
 }
 

@@ -13,6 +13,7 @@
 #include "node/replication/ordered/applied_state.h"
 #include "node/replication/ordered/checkpoint/checkpoint_writer.h"
 #include "node/replication/ordered/checkpoint/log_retention.h"
+#include "node/replication/ordered/checkpoint/rewrite.h"
 #include "store/store.h"
 
 namespace kvorum::node {
@@ -36,6 +37,24 @@ constexpr CheckpointStep next_checkpoint_step(DueCheckpoint due) {
   return due.is_crowded ? CheckpointStep::kPostpone : CheckpointStep::kBegin;
 }
 
+// A partition whose checkpoint is due, and which could be rewritten instead. Sizes are in bytes.
+struct DueRewrite {
+  std::uint64_t data;
+  std::uint64_t changed;  // of that
+  std::uint64_t log;      // since the last checkpoint
+  bool may_wait;          // the log is growing fast, and has not reached its limit
+};
+enum class RewriteStep : std::uint8_t { kWait, kRewrite, kCheckpoint };
+
+// A checkpoint saves little if it is nearly as large as the log that it replaces. A changed record
+// costs a checkpoint and its compactions about four times what any record costs a rewrite.
+constexpr RewriteStep next_rewrite_step(DueRewrite due) {
+  if (due.may_wait && 2 * due.changed >= due.log) {
+    return RewriteStep::kWait;
+  }
+  return 4 * due.changed >= due.data ? RewriteStep::kRewrite : RewriteStep::kCheckpoint;
+}
+
 class Checkpointer {
  public:
   Checkpointer(Runtime& runtime, DiskBudget& disk, MemoryBudget& memory, AppliedState& state,
@@ -53,13 +72,20 @@ class Checkpointer {
     replay_.set(replay_.bytes() + entry.byte_size());
   }
   // Makes one attempt now, without waiting for the interval.
-  void hurry(Instant now) { timer_.set(now); }
+  void hurry(Instant now) {
+    timer_.set(now);
+    needs_checkpoint_ = true;
+  }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
   // Whether checkpoints have a digest from now on. If the last one differs in that, the next is
   // written even without changes.
   void store_digests(bool on) { stores_digests_ = on; }
-  // Begins a checkpoint if one is due and `allowed`. The keys must not be locked.
+  // In every iteration. If it is off, or a checkpoint is needed soon, a rewrite is abandoned.
+  void allow_rewrites(bool on);
+  Rewrite& rewrite() { return rewrite_; }
+  bool is_rewrite_urgent() const { return replay_.total() >= memory_.plan().replay_bytes; }
+  // Begins a checkpoint or a rewrite if one is due and `allowed`. The keys must not be locked.
   void begin_if_due(bool allowed, Now now);
   // Of the checkpoint in progress; null if there is none.
   CheckpointWriter* writer() { return writer_ ? &*writer_ : nullptr; }
@@ -73,7 +99,7 @@ class Checkpointer {
   void on_state_replaced();
   LogRetention& retention() { return retention_; }
 
-  bool is_writing() const { return writer_.has_value(); }
+  bool is_writing() const { return writer_ || rewrite_.is_active(); }
   // The index of the newest checkpoint, even if that is still in progress.
   Index newest() const { return writer_ ? writer_->index() : durable_applied_; }
   Index durable_applied() const { return durable_applied_; }
@@ -89,6 +115,9 @@ class Checkpointer {
   bool has_changes() const;
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
+  bool has_room_to_rewrite() const;
+  bool can_rewrite();
+  bool prefers_rewrite(Now now);
 
   Runtime& runtime_;
   DiskBudget& disk_;
@@ -102,6 +131,12 @@ class Checkpointer {
   Timer::Callback on_timer_;
   Timer timer_;
   std::optional<CheckpointWriter> writer_;
+  Rewrite rewrite_{runtime_, disk_, state_, on_timer_};
+  bool allows_rewrites_ = false;
+  bool needs_checkpoint_ = false;   // the next one cannot be skipped or replaced by a rewrite
+  bool has_tried_rewrite_ = false;  // since the last checkpoint
+  std::optional<bool> can_sort_;    // kv::Rewriter::can_sort(), asked once between checkpoints
+  std::size_t replay_at_interval_ = 0;
   Instant began_at_;
   Instant evict_until_ = Instant::min();
   LogRetention retention_{runtime_, disk_, memory_, state_};

@@ -23,6 +23,7 @@ class SnapshotReceiver {
   bool verify(const raft::SnapshotWrite& write);
   // Adds a chunk that verify() has accepted to the batch.
   void on_chunk(const raft::SnapshotWrite& write, store::Batch& batch);
+  bool is_receiving() const { return incoming_.has_value(); }
   // Whether the last chunk is on its way to the disk.
   bool is_installing() const { return installing_; }
   // Once it is there.
