@@ -130,23 +130,37 @@ def compacted_bytes(pid: int) -> int:
     return total
 
 
+def is_rewriting(pid: int) -> bool:
+    """Whether it has a table of staged records open, which on a leader only a rewrite has."""
+    for descriptor in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(OSError):  # it has been closed
+            if os.readlink(descriptor).endswith(".CHECKPOINT"):
+                return True
+    return False
+
+
 def await_compaction(system: Ours) -> None:
-    """Returns when the leader is compacting. The caller provides the writes that cause it."""
+    """Returns when the leader compacts or rewrites. The caller provides the writes for that."""
     pid = system.pid(system.leader())
     enough = compacted_bytes(pid) + MIN_COMPACTED_BYTES
-    wait_for(lambda: compacted_bytes(pid) >= enough, "a compaction",
+    wait_for(lambda: compacted_bytes(pid) >= enough or is_rewriting(pid), "a compaction",
              COMPACTION_START_TIMEOUT_SECONDS)
 
 
 def follow_compaction(system: Ours) -> str:
-    """Returns when the leader's compactions, which must be running, are over."""
+    """Returns when the leader's compactions or its rewrite, which must be running, are over."""
     pid = system.pid(system.leader())
     first = written = compacted_bytes(pid)
     start = last_write = time.monotonic()
+    has_rewritten = False
     while time.monotonic() < min(last_write + COMPACTION_IDLE_SECONDS, start + TIMEOUT_SECONDS):
         time.sleep(COMPACTION_POLL_SECONDS)
         if (total := compacted_bytes(pid)) > written:
             written, last_write = total, time.monotonic()
+        if is_rewriting(pid):
+            has_rewritten, last_write = True, time.monotonic()
+    if has_rewritten:
+        return f"the leader rewrote its data in the first {last_write - start:.1f} s"
     if written - first < MIN_COMPACTED_BYTES:
         sys.exit("tail.py: the compaction ended before the measurement began; use more --keys")
     return (f"the leader's compactions wrote {(written - first) / 1e6:,.0f} MB "
