@@ -114,6 +114,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.boot = identity.boot;
   options.faults = flags.faults;
   options.preview = flags.preview;
+  options.rewrite_bytes = flags.preview ? options.rewrite_bytes : SIZE_MAX;
   options.zone = flags.zone;
   for (const auto& node : config.nodes) {
     options.members.push_back(node.id);
