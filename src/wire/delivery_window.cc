@@ -101,9 +101,11 @@ void DeliveryWindow::resize(const Mark& mark, Duration took) {
   }
 }
 
+// The total falls when a retransmission turns out to have been needless.
 void DeliveryWindow::set_retransmits(std::uint32_t total, Instant now) {
-  if (std::exchange(retransmits_, total) < total && !KVORUM_MUTANT(kLossIsQueue)) {
-    retransmitted_at_ = now;
+  if (const auto before = std::exchange(retransmits_, total);
+      before != total && !KVORUM_MUTANT(kLossIsQueue)) {
+    retransmitted_at_ = total > before ? now : Instant::min();
   }
 }
 

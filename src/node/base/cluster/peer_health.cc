@@ -19,8 +19,9 @@ Duration PeerHealth::probe_timeout(NodeId node) const {
   if (peer == peers_.end()) {
     return kProbeOverdue;
   }
-  const auto trip =
-      std::max(peer->second.round_trip.value_or(0s), 2 * peer->second.injected_jitter);
+  constexpr Duration kMaxDistance = 1s;  // a longer round trip is spent in a queue
+  const auto trip = std::max(std::min(peer->second.round_trip.value_or(0s), kMaxDistance),
+                             2 * peer->second.injected_jitter);
   return std::clamp(kOverdueRoundTrips * trip, kProbeOverdue, kMaxCongestedSilence);
 }
 
@@ -228,7 +229,7 @@ void PeerHealth::refresh() {
   for (const auto node : membership_.connected_nodes()) {
     auto& peer = peers_[node];
     // If this node has stood still, the silence since then is not the peer's fault.
-    if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= kProbeOverdue) {
+    if (now - previous > 2 * kProbeInterval && previous - peer.answered_at <= probe_timeout(node)) {
       peer.answered_at = now;
     }
     // Messages also wait for a peer that is overloaded or frozen, whatever the link could carry.

@@ -76,6 +76,7 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
   asked_.pop_front();
   share_.set(share_.bytes() - asked.expected_bytes);
   deadline_.reset();
+  waits_since_.reset();
   has_waited_ = false;
   if (!take_answers(*keyspace, asked)) {
     pages_.clear();
@@ -84,7 +85,6 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
     deps_.runtime.wake(conn_);
     return std::nullopt;
   }
-  waits_since_.reset();
   keepalive_at_.reset();
   return merge(*keyspace, asked.range).map([](Page page) {
     return std::optional(std::move(page));

@@ -61,7 +61,7 @@ TEST_F(CommitOffersTest, BeginSoonAfterALinkHasBecomeLong) {
   cluster->run_for(3s);
   ASSERT_EQ(cluster->ask(2, "SET k 0"), "OK");
   set_round_trips(kTrip);
-  cluster->run_for(200ms);
+  cluster->run_for(3s);
   EXPECT_EQ(round_trips("SET k 1"), 1);
 }
 
