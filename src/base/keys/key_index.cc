@@ -137,7 +137,13 @@ bool KeyIndex::build(const Pass& pass) {
 
 void KeyIndex::expire(Instant now, Duration idle) {
   for (auto& one : ranges_) {
-    one.used_at = one.position ? one.used_at : std::min(one.used_at, now);
+    if (one.position) {
+      continue;
+    }
+    one.used_at = std::min(one.used_at, now);
+    if (one.read_from.size() > SortedKeys::kLeafBytes) {  // no budget counts this copy
+      one.read_from = one.read_from.substr(0, SortedKeys::kLeafBytes);
+    }
   }
   std::erase_if(ranges_, [&](const Indexed& one) { return one.used_at <= now - idle; });
   if (scans_since_ <= now - kScanWindow) {
@@ -148,7 +154,8 @@ void KeyIndex::expire(Instant now, Duration idle) {
 
 void KeyIndex::shrink() {
   for (auto& one : ranges_) {
-    if (one.keys.memory_bytes() > kMinRangeBytes) {
+    // A full node calls this in every iteration, so it must skip what it has left before.
+    if (one.keys.memory_bytes() > 2 * kMinRangeBytes) {
       one.range.start_at(one.read_from);
       if (const auto end = one.keys.keep(one.read_from, kMinRangeBytes)) {
         one.range.end_before(*end);

@@ -168,6 +168,21 @@ TEST(KeyIndex, AShrunkRangeStillFillsEveryPage) {
   EXPECT_GE(set.passes, 4);
 }
 
+TEST(KeyIndex, AShrunkRangeIsNotCutAgain) {
+  IndexedSet set;
+  for (int i = 10'000; i < 40'000; ++i) {
+    set.add(fmt::format("k:{}{:100}", i, ""));
+  }
+  const auto first = KeyRange::of_prefix("k:");
+  auto second = first;
+  second.start_after(*set.read(first, 100, true).cursor);
+  set.read(second, 100, true);
+  set.index.shrink();
+  set.read(first, 100, true);
+  EXPECT_LT(set.index.memory_bytes(), 2 * KeyIndex::kMinRangeBytes);
+  EXPECT_EQ(set.passes, 1);
+}
+
 TEST(KeyIndex, AFilterExaminesOnePageOfKeys) {
   IndexedSet set;
   for (int i = 10'000; i < 15'000; ++i) {

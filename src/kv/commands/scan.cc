@@ -138,11 +138,10 @@ struct Slice {
   std::size_t bytes = 0;  // of the rows seen
 };
 
-Slice next_rows(const Command& command, const Table& table) {
+Slice next_rows(const Command& command, const ScanRange& range, const Table& table) {
   constexpr std::size_t kMinBatchBuckets = 16;
   constexpr std::size_t kMaxBatchBuckets = 256;
   constexpr std::size_t kMaxRowsPerBucket = 4;  // on average; a full table has 1.6
-  const ScanRange range(command);
   auto position = std::max(static_cast<std::uint64_t>(command.number), range.begin);
   const auto count =
       static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kScanRows));
@@ -185,11 +184,12 @@ Slice next_rows(const Command& command, const Table& table) {
 Slice next_matches(const Command& scan, const Table& table) {
   const Glob glob(scan.args.empty() ? "*" : scan.args[0]);
   const auto wanted = std::clamp<std::int64_t>(scan.number2, 1, kScanRows);
+  const ScanRange range(scan);  // once, because it reads the pattern
   Slice found;
   auto rest = scan;
   rest.number2 = wanted;
   do {
-    const auto slice = next_rows(rest, table);
+    const auto slice = next_rows(rest, range, table);
     for (const auto* row : slice.rows) {
       work::charge_element(row->key().size());
       if (glob.matches(row->key())) {
@@ -298,10 +298,11 @@ void read_range(const Command& command, const ReadStep& step) {
 
 void read_full_page(const Command& command, const ReadStep& step) {
   constexpr std::int64_t kRowNs = 100;
+  const ScanRange range(command);
   std::vector<const Row*> rows;
   auto rest = command;
   do {
-    auto slice = next_rows(rest, step.table);
+    auto slice = next_rows(rest, range, step.table);
     keep_matching(command.args.empty() ? "*" : command.args[0], slice.rows);
     rows.insert(rows.end(), slice.rows.begin(), slice.rows.end());
     rest.number = static_cast<std::int64_t>(slice.next);
@@ -316,11 +317,11 @@ void read_full_page(const Command& command, const ReadStep& step) {
 }
 
 std::vector<const Row*> dumped_rows(const Command& command, const Table& table) {
-  return next_rows(command, table).rows;
+  return next_rows(command, ScanRange(command), table).rows;
 }
 
 void read_dump(const Command& command, const ReadStep& step) {
-  const auto slice = next_rows(command, step.table);
+  const auto slice = next_rows(command, ScanRange(command), step.table);
   reply_cursor(slice.next, step.reply);
   step.reply.array(slice.rows.size());
   for (const auto* row : slice.rows) {
