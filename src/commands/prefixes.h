@@ -1,6 +1,5 @@
 // KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest. So does
-// KV.LISTING, with which the HTTP port asks for a SCAN that honours its level
-// (node/replication/query/listing.h).
+// the obsolete KV.LISTING, which remains because ACL rules may name it.
 #pragma once
 
 #include <cstdint>
