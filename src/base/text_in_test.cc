@@ -5,9 +5,10 @@
 #include <sstream>
 
 namespace kvorum {
-namespace {
 
-using namespace std::string_literals;
+using std::string_literals::operator""s;
+
+namespace {
 
 TEST(TextIn, DropsOnlyTheByteOrderMark) {
   for (const auto& text : {""s, "a\xc3\xab\xe2\x82\xac\xf0\x9f\x98\x80\nb\n"s, "a\r\nb\rc\r\n"s,

@@ -1,5 +1,6 @@
 // KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest. So does
-// the obsolete KV.LISTING, which remains because ACL rules may name it.
+// KV.LISTING, which is obsolete now that SCAN honours its level. It remains because the ACL rules
+// of a user may name it.
 #pragma once
 
 #include <cstdint>
