@@ -4,17 +4,32 @@ import concurrent.futures
 import copy
 import http.client
 import json
+import random
 
 MAX_ANSWER_BYTES = 64 << 20  # a node that answers more than this is no node of ours
 WRITES = ("PUT", "DELETE")
+
+ANOTHER_NODE = "Choose another node, or start this one again."
+LEVEL_ONE = ("If the network is partitioned or nodes are down, choose that \"one\" replica is "
+             "enough.")
+NO_REPLICA = ("This node reaches no replica of some keys: choose another node, or heal the "
+              "network. With -N as high as the number of nodes, each node has all keys.")
+LACKS_NODES = ("NOQUORUM", "NOLEADER", "TIMEOUT", "UNKNOWN")
+REMEDIES = {  # for the other error codes
+    "NOAUTH": "The site has no password: use a cluster that needs none.",
+    "NOPERM": "Allow the cluster's user 'default' to read and write all keys.",
+    "OOM": "Delete keys, or raise the cluster's maxmemory.",
+    "DISKFULL": "Free space on the node's disk.",
+}
 
 
 class NodeError(Exception):
     """A request failed. `definite`: nothing was written by it."""
 
-    def __init__(self, text: str, definite: bool = True) -> None:
+    def __init__(self, text: str, definite: bool = True, remedy: str = ANOTHER_NODE) -> None:
         super().__init__(text)
         self.definite = definite
+        self.remedy = remedy
 
 
 class Node:
@@ -53,7 +68,7 @@ class Node:
             return answer.status, data.decode("utf-8", "replace")
         except TimeoutError as error:
             raise NodeError(f"{self.called()} did not answer in {self.timeout_s:g} s.",
-                            definite=not (writes and sent)) from error
+                            not (writes and sent), self.timeout_remedy()) from error
         except ConnectionRefusedError as error:
             raise NodeError(f"{self.called()} is down: the connection was refused.") from error
         except (OSError, http.client.HTTPException) as error:
@@ -62,8 +77,17 @@ class Node:
         finally:
             connection.close()
 
-    def called(self):
+    def called(self) -> str:
         return f"Node {self.number} ({self.address})"
+
+    def remedy(self, code: str) -> str:
+        if code in LACKS_NODES:
+            return NO_REPLICA if self.level == "one" else LEVEL_ONE
+        return REMEDIES.get(code, "Try again, or choose another node.")
+
+    def timeout_remedy(self) -> str:
+        """The node is frozen, or waits for others."""
+        return ANOTHER_NODE if self.level == "one" else f"{ANOTHER_NODE} {LEVEL_ONE}"
 
     def want(self, method, path, body, *wanted):
         """Like ask(), with only these statuses; the text of any other is in the NodeError."""
@@ -73,10 +97,11 @@ class Node:
         try:
             error = json.loads(text)
             said, definite = str(error["message"])[:200], error.get("definite") is True
+            code = str(error.get("code"))
         except (ValueError, KeyError, TypeError):
-            said, definite = text.strip()[:200] or "nothing", False
+            said, definite, code = text.strip()[:200] or "nothing", False, ""
         raise NodeError(f"{self.called()} answered {status}: {said.rstrip('.')}.",
-                        definite or method not in WRITES)
+                        definite or method not in WRITES, self.remedy(code))
 
     # POST for reads and JSON for all, as the older site did it: no key needs to be percent-encoded.
 
@@ -114,6 +139,12 @@ class Node:
             return json.loads(self.want("GET", "/v1/status", None, 200)[1])
         except (NodeError, ValueError):
             return None
+
+
+def any_that_is_up(nodes: list[Node]) -> Node:
+    """A random one, which is down only if all are."""
+    shuffled = random.sample(nodes, len(nodes))
+    return next((node for node in shuffled if node.state()[0] == "up"), shuffled[0])
 
 
 def states(nodes):

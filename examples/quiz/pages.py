@@ -4,11 +4,11 @@ import collections
 import json
 import re
 import urllib.parse
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
+from edits import Form, Row, checked_form, merge, with_final_ids
 from node import Node, states
-from records import (ID, MAX_OPTION, MAX_OPTIONS, MAX_QUESTION, MIN_OPTIONS, BadInput, Option,
-                     Question, User, checked, new_id, tidy)
+from records import ID, MAX_OPTIONS, BadInput, Option, Question, Quiz, User, lock_of, new_id
 from views import Html, fill, join, when
 
 FACTS = {"node": ["node", "version", "role", "leader"],
@@ -16,6 +16,7 @@ FACTS = {"node": ["node", "version", "role", "leader"],
 NEW_ROWS = {"new": 4, "edit": 2}  # blank options offered by each form
 LEVELS = {"quorum": "a majority: every later read sees the answer",
           "one": "one: works during a network partition, but the two sides may differ"}
+EDIT = re.compile(rf"/question/(?:new|({ID})/edit)")
 TOKEN = re.compile(r"[0-9a-f-]{54}")  # as new_id() returns it
 BACK = re.compile(rf"/|/users|/scores|/next|/question/{ID}(/edit)?")
 
@@ -35,11 +36,11 @@ class Visit:
     """One request: where the site keeps things, who asks, and what was sent."""
 
     nodes: list
-    node: Node
-    quiz: object
     user: User | None
     form: dict
     query: dict
+    node: Node = field(init=False)
+    quiz: Quiz = field(init=False)
 
     def sent(self, name):
         return self.form.get(name, "")
@@ -115,7 +116,7 @@ def question_page(visit, id):
         rows.append(fill("question.option", id=option.id, text=option.text, kind=kind,
                          mark=fill("question." + kind.replace(" ", "_")),
                          checked=when(option.id == own, Html("checked"))))
-    button = fill("question.answer" if own is None else "question.change")
+    button = fill("question.answer") if own is None else fill("question.change", own=own)
     body = fill("question", id=id, text=question.text, rows=join(rows),
                 button=button if visit.user else fill("question.sign_in", id=id),
                 verdict=when(own is not None, verdict(question, options, own)))
@@ -136,48 +137,31 @@ def verdict(question, options, own):
 def answer(visit, id):
     if not visit.user:
         return go(f"/users?back=/question/{id}")
+    chosen, moves_on = visit.sent("option"), "next" in visit.form
+    if moves_on and chosen in ("", visit.sent("was")):
+        return go("/next")
     question = visit.quiz.question(id)
     if not question:
         return lacking("question")
-    chosen = visit.sent("option")
     if chosen not in {option.id for option in visit.quiz.options(id)}:
         reply = question_page(visit, id)
         reply.status, reply.error = 400, "Choose one of the options."
         return reply
-    visit.quiz.put_answer(visit.user.id, question, chosen)
-    return go(f"/question/{id}")
+    try:
+        user = visit.quiz.user_named(visit.user.name)  # the cookie may be older than the store
+    except BadInput:
+        return go(f"/users?back=/question/{id}", user="")
+    visit.quiz.put_answer(user.id, question, chosen)
+    cookie = f"{user.id}:{user.name}"
+    if moves_on:
+        return go("/next", "Your new answer was saved.", user=cookie)
+    return go(f"/question/{id}", user=cookie)
 
 
 # --- editing ---
 
 
-@dataclass
-class Row:
-    """An option in a form. `was`: its text when the form was made; None for a blank row."""
-
-    id: str
-    text: str = ""
-    was: str | None = None
-    remove: bool = False
-
-
-@dataclass
-class Form:
-    """A question in a form: what it is to be, and what it was when the form was made."""
-
-    id: str = "new"
-    text: str = ""
-    right: str = ""
-    was_text: str = ""
-    was_right: str = ""
-    rows: list = field(default_factory=list)
-
-    @property
-    def known(self):
-        return self.id != "new"
-
-
-def form_page(form, error=""):
+def form_page(form, error="", status=400, choices=Html("")):
     shown = []
     for number, row in enumerate(form.rows, 1):
         there = row.was is not None
@@ -192,9 +176,10 @@ def form_page(form, error=""):
     body = fill("edit", title=title, action=f"{path}/edit" if known else path, text=form.text,
                 was=when(known, fill("edit.was", name="was", text=form.was_text)),
                 was_right=when(known, fill("edit.was", name="was-right", text=form.was_right)),
-                token=new_id(), rows=join(shown), back=path if known else "/",
+                token=form.token, rows=join(shown), choices=choices,
+                back=path if known else "/",
                 delete=when(known, fill("edit.delete", id=form.id)))
-    return Reply(title, body, 400 if error else 200, error=error)
+    return Reply(title, body, status if error else 200, error=error)
 
 
 def blank_rows(kind, taken=0):
@@ -226,54 +211,60 @@ def sent_rows(visit):
     return rows
 
 
-def checked_rows(rows, right):
-    """The options that are to be there in the end; BadInput if they make no question."""
-    kept = []
-    for number, row in enumerate(rows, 1):
-        if row.remove or (row.was is None and not tidy(row.text)):
-            continue
-        kept.append(Row(row.id, checked(row.text, MAX_OPTION, f"Option {number}"), row.was))
-    if not MIN_OPTIONS <= len(kept) <= MAX_OPTIONS:
-        raise BadInput(f"A question needs {MIN_OPTIONS} to {MAX_OPTIONS} options; "
-                       f"this has {len(kept)}.")
-    if right not in {row.id for row in kept}:
-        raise BadInput("Mark the option that is right.")
-    return kept
+def sent_form(visit: Visit, id: str) -> Form:
+    token = visit.sent("token") if TOKEN.fullmatch(visit.sent("token")) else new_id()
+    return Form(id, visit.sent("text"), visit.sent("right"), visit.sent("was"),
+                visit.sent("was-right"), sent_rows(visit), token)
 
 
 def save(visit, id):
-    """Writes what the user changed and nothing else, so that two people who edit different parts of
-    a question at once do not undo one another. In the same part, the later one wins."""
-    form = Form(id, visit.sent("text"), visit.sent("right"), visit.sent("was"),
-                visit.sent("was-right"), sent_rows(visit))
+    """Keeps what others have changed since the form was made. If that does not fit the form's own
+    changes, it saves nothing, and shows the form again with both."""
+    form = sent_form(visit, id)
     try:
-        text = checked(form.text, MAX_QUESTION, "The question")
-        kept = checked_rows(form.rows, form.right)
+        checked_form(form)
     except BadInput as error:
         return form_page(form, str(error))
-    # New ids come from the form, so that a form that is sent twice writes the same keys twice.
-    token = visit.sent("token") if TOKEN.fullmatch(visit.sent("token")) else new_id()
-    question = visit.quiz.question(id) if form.known else Question(token, "", "")
-    if not question:
-        return lacking("question")
-    for number, row in enumerate(kept):
-        option = Option(row.id if row.was is not None else f"{token}-{number}", row.text)
+    form = with_final_ids(form)
+    if not form.known:
+        return write_form(visit.quiz, replace(form, id=form.token))
+    with lock_of("question", id):
+        question = visit.quiz.question(id)
+        if not question:
+            rows = [Row(row.id, row.text) for row in form.rows if not row.remove]
+            return form_page(Form("new", form.text, form.right, rows=rows),
+                             "Somebody has deleted this question. Save to add it again.", 409)
+        form, clashes = merge(form, question, visit.quiz.options(id))
+        if clashes:
+            return form_page(form, f"Somebody else has changed this question. {' '.join(clashes)} "
+                                   "Nothing was saved: check the form, and save again.", 409)
+        return write_form(visit.quiz, form)
+
+
+def write_form(quiz: Quiz, form: Form) -> Reply:
+    """Writes only what differs from the store."""
+    wanted = checked_form(form)
+    for row in wanted.rows:
         if row.was != row.text:
-            visit.quiz.put_option(question.id, option)
-        if row.id == form.right:
-            right = option.id
-    wanted = Question(question.id, text if text != form.was_text else question.text,
-                      right if right != form.was_right else question.right)
-    if wanted != question:  # after the options: nobody gets to see a question that has none
-        visit.quiz.put_question(wanted)
+            quiz.put_option(form.id, Option(row.id, row.text))
+    # After the options: nobody gets to see a question that has none.
+    if (wanted.text, wanted.right) != (form.was_text, form.was_right):
+        quiz.put_question(Question(form.id, wanted.text, wanted.right))
     for row in form.rows:
         if row.remove:
-            visit.quiz.delete_option(question.id, row.id)
-    return go(f"/question/{question.id}", "Saved.")
+            quiz.delete_option(form.id, row.id)
+    return go(f"/question/{form.id}", "Saved.")
 
 
 def save_new(visit):
     return save(visit, "new")
+
+
+def confirm_deletion(visit: Visit, id: str) -> Reply:
+    question = visit.quiz.question(id)
+    if not question:
+        return lacking("question")
+    return Reply("Delete this question?", fill("delete", id=id, text=question.text))
 
 
 def delete(visit, id):
@@ -316,10 +307,11 @@ def sign_out(visit):
 def scores(visit):
     names = {user.id: user.name for user in visit.quiz.users()}
     tally = visit.quiz.scores(names)
-    order = sorted(tally, key=lambda id: (-tally[id][0], *tally[id][1:], names[id].casefold()))
+    rank = {id: (-right, attempts) for id, (right, _, attempts) in tally.items()}
+    order = sorted(tally, key=lambda id: (rank[id], names[id].casefold()))
     rows, place = [], 0
     for at, id in enumerate(order, 1):
-        if at == 1 or tally[id] != tally[order[at - 2]]:
+        if at == 1 or rank[id] != rank[order[at - 2]]:
             place = at
         good, count, attempts = tally[id]
         you = visit.user and visit.user.id == id
@@ -333,10 +325,8 @@ def scores(visit):
 # --- settings ---
 
 
-def settings(visit):
-    back = visit.query.get("back", "")
-    back = back if BACK.fullmatch(back) else ""
-    found = states(visit.nodes)
+def node_choices(visit: Visit, found: list[tuple[str, str]]) -> Html:
+    """The fields that choose a node and a level. `found` has the nodes' states."""
     rows = [fill("settings.node", address=node.address, name=node.name, state=state, why=why,
                  kind=state.replace(" ", "-"),
                  checked=when(node.number == visit.node.number, Html("checked")))
@@ -344,9 +334,16 @@ def settings(visit):
     levels = [fill("settings.level", level=level, text=text,
                    checked=when(level == visit.node.level, Html("checked")))
               for level, text in LEVELS.items()]
+    return fill("settings.choices", rows=join(rows), levels=join(levels))
+
+
+def settings(visit):
+    back = visit.query.get("back", "")
+    back = back if BACK.fullmatch(back) else ""
+    found = states(visit.nodes)
     status = visit.node.status() if found[visit.node.number - 1][0] != "down" else None
     told = status_rows(status) if isinstance(status, dict) else fill("settings.silent")
-    body = fill("settings", rows=join(rows), levels=join(levels), back=back, name=visit.node.name,
+    body = fill("settings", choices=node_choices(visit, found), back=back, name=visit.node.name,
                 address=visit.node.address, status=told)
     return Reply("Settings", body)
 
@@ -366,12 +363,9 @@ def status_rows(status):
 
 
 def choose_node(visit):
-    for node in visit.nodes:
-        if node.address == visit.sent("node"):
-            note = f"This browser talks to {node.name} now."
-            level = visit.sent("level")
-            return go(back_to(visit.sent("back"), "/settings"), note, node=node.address,
-                      level=level if level in LEVELS else "quorum")
+    if visit.node.address == visit.sent("node"):
+        return go(back_to(visit.sent("back"), "/settings"),
+                  f"This browser talks to {visit.node.name} now.")
     reply = settings(visit)
     reply.status, reply.error = 400, "Choose one of the nodes."
     return reply
@@ -386,6 +380,7 @@ ROUTES = [
     ("POST", rf"/question/({ID})", answer),
     ("GET", rf"/question/({ID})/edit", edit_form),
     ("POST", rf"/question/({ID})/edit", save),
+    ("GET", rf"/question/({ID})/delete", confirm_deletion),
     ("POST", rf"/question/({ID})/delete", delete),
     ("GET", r"/users", users_page),
     ("POST", r"/users", sign_in),
@@ -397,14 +392,23 @@ ROUTES = [
 
 
 def trouble(path, error, visit, posted):
-    """A node failed: the browser goes to the settings, is told, and may come back from there."""
+    """A node failed: the browser is told, and may choose another node or level. A form is kept, and
+    can be sent again with that choice."""
     said = str(error)
     if posted and (visit.quiz.written or not error.definite):
         part = "A part of it was saved." if visit.quiz.written else "It may have been saved or not."
         said += " " + part
     elif posted:
         said += " Nothing was saved."
-    said += " Choose another node, or try again."
+    said += " " + error.remedy
+    if posted:
+        choices = node_choices(visit, states(visit.nodes))
+        if edited := EDIT.fullmatch(path):
+            return form_page(sent_form(visit, edited[1] or "new"), said, 503, choices)
+        kept = join(fill("edit.was", name=name, text=text) for name, text in visit.form.items()
+                    if name not in ("node", "level"))
+        return Reply("Send it again", fill("again", action=path, kept=kept, choices=choices), 503,
+                     error=said)
     back = path if BACK.fullmatch(path) else ""
     query = "?" + urllib.parse.urlencode({"back": back}) if back else ""
     return Reply(status=303, location="/settings" + query, cookies={"error": said})

@@ -6,25 +6,28 @@ try with it.
 """
 
 import argparse
+import contextlib
 import http.server
 import pathlib
-import random
 import re
 import signal
 import sys
 import threading
+import time
 import traceback
 import urllib.parse
 
 import pages
-from node import Node, NodeError
+from node import Node, NodeError, any_that_is_up
 from records import ID, Quiz, User
+from scores import Attempts
 from views import fill, when
 
 HERE = pathlib.Path(__file__).parent
 FILES = {"/style.css": "text/css; charset=utf-8", "/icon.svg": "image/svg+xml"}
 MAX_BODY_BYTES, MAX_DROPPED_BYTES, MAX_FIELDS = 64 << 10, 16 << 20, 100
 BROWSER_TIMEOUT_S = 10
+RETRY_S = 1
 HTTP_PORT_OFFSET = 2000  # above the Redis port, as with `kvorum cluster start`
 COOKIE = "quiz_"  # browsers share cookies among all ports of a host
 YEAR_S = 365 * 24 * 3600
@@ -46,19 +49,43 @@ class Server(http.server.ThreadingHTTPServer):
 
     def __init__(self, port, nodes):
         self.nodes = nodes
-        self.filled = False
+        self.filled = set()  # the numbers of the nodes that are known to have the samples
         self.filling = threading.Lock()
         super().__init__(("127.0.0.1", port), Handler)
+
+    def prepare(self) -> None:
+        """Gives every node what a game needs, before the network can split. If it is split
+        already, fill() gives each side the samples, and the counters follow when they can."""
+        try:
+            for node in self.nodes:
+                self.fill(Quiz(node.at("all")))
+        except NodeError as error:
+            print(f"quiz: {error}", file=sys.stderr, flush=True)
+        else:
+            if self.has_counters():
+                return
+        threading.Thread(target=self.await_counters, daemon=True).start()
+
+    def has_counters(self) -> bool:
+        for node in self.nodes:
+            with contextlib.suppress(NodeError):
+                Attempts(node).prepare(len(self.nodes))
+                return True
+        return False
+
+    def await_counters(self) -> None:
+        while not self.has_counters():
+            time.sleep(RETRY_S)
 
     def fill(self, quiz):
         """Before the first page with something of a node's. Who finds another at it does not wait:
         that one's node may be dead."""
-        if not self.filled and self.filling.acquire(blocking=False):
+        if quiz.node.number not in self.filled and self.filling.acquire(blocking=False):
             try:
                 quiz.fill()
-                quiz.written = 0
-                self.filled = True
+                self.filled.add(quiz.node.number)
             finally:
+                quiz.written = 0
                 self.filling.release()
 
     def handle_error(self, request, client_address):
@@ -100,16 +127,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_file(path)
             return
         nodes = self.server.nodes
-        known = [node for node in nodes if node.address == self.cookies.get("node")]
-        node = known[0] if known else random.choice(nodes)
-        if self.cookies.get("level") in pages.LEVELS:
-            node = node.at(self.cookies["level"])
-        visit = pages.Visit(nodes, node, Quiz(node), self.signed_in(), {}, {})
+        visit = pages.Visit(nodes, self.signed_in(), {}, {})
+        self.use(visit, self.cookies)
         try:
             body = self.read_body() if method == "POST" else b""
             self.check_origin(method)
             visit.query = read_fields(query)
             visit.form = read_fields(body.decode("utf-8", "replace"))
+            if "node" in visit.form:  # of the settings, or of a form that is sent again
+                self.use(visit, visit.form)
             reply = self.page(method, path, visit)
         except Refused as refused:
             reply = pages.Reply("Refused", fill("refused", why=refused), refused.status)
@@ -121,9 +147,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         except Exception:  # whatever it is, the browser gets an answer and the server goes on
             traceback.print_exc()
             reply = pages.Reply("Error", fill("refused", why="Internal error of the site."), 500)
-        if not known:
-            reply.cookies.setdefault("node", node.address)
+        for name, value in (("node", visit.node.address), ("level", visit.node.level)):
+            if self.cookies.get(name) != value:
+                reply.cookies[name] = value
         self.send(path, visit, reply)
+
+    def use(self, visit: pages.Visit, choice: dict[str, str]) -> None:
+        known = [node for node in visit.nodes if node.address == choice.get("node")]
+        node = known[0] if known else any_that_is_up(visit.nodes)
+        visit.node = node.at(choice["level"]) if choice.get("level") in pages.LEVELS else node
+        visit.quiz = Quiz(visit.node)
 
     def page(self, method, path, visit):
         fits = [(route[0], route[2], match.groups()) for route in pages.ROUTES
@@ -275,9 +308,10 @@ def main():
     except OSError as error:
         sys.exit(f"quiz: port {port}: {error.strerror}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    print(f"The quiz is at http://127.0.0.1:{server.server_port}/ and talks to "
-          f"{', '.join(node.address for node in nodes)}", flush=True)
     try:
+        server.prepare()
+        print(f"The quiz is at http://127.0.0.1:{server.server_port}/ and talks to "
+              f"{', '.join(node.address for node in nodes)}", flush=True)
         server.serve_forever()
     except KeyboardInterrupt:
         server.server_close()

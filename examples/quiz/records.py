@@ -78,13 +78,13 @@ def by_age(ids):
     return sorted(ids, key=lambda id: (len(id), id))
 
 
-def tidy(text):
+def tidy(text: str) -> str:
     """On one line, without control characters."""
     words = " ".join(text.split())
     return "".join(c for c in words if unicodedata.category(c) not in ("Cc", "Cs"))
 
 
-def checked(text, limit, what):
+def checked(text: str, limit: int, what: str) -> str:
     text = tidy(text)
     if not text:
         raise BadInput(f"{what} is empty.")
@@ -217,9 +217,7 @@ class Quiz:
     def fill(self):
         """Puts the sample questions into a store that is new. The ids are fixed: two sites that do
         it at once write the same."""
-        is_filled = self.node.get("quiz:filled") is not None
-        self.attempts.prepare()
-        if is_filled:
+        if self.node.get("quiz:filled") is not None:
             return
         if not self.node.prefix("question"):
             for number, sample in enumerate(json.loads(SAMPLES.read_text("utf-8")), 1):

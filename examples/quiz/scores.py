@@ -11,10 +11,16 @@ from node import Node, NodeError
 
 KEYSPACE = "quiz-scores"
 KEY = "attempts"
+SELECT = ["SELECT", KEYSPACE]
+MAX_REPLICAS = 9  # of a keyspace
 
 
 class ErrorReply(NodeError):
     """The node has answered with an error."""
+
+
+class NoKeyspace(ErrorReply):
+    """The node does not know the keyspace yet."""
 
 
 def read_reply(file: BinaryIO) -> list[str]:
@@ -36,24 +42,28 @@ class Attempts:
     def __init__(self, node: Node) -> None:
         self.node = node
 
-    def prepare(self) -> None:
-        """Creates the keyspace, unless it exists. Only that needs a majority of the nodes."""
+    def prepare(self, nodes: int) -> None:
+        """Creates the keyspace on all nodes, unless it exists. Only that needs a majority."""
         try:
-            self.ask(["SELECT", KEYSPACE])
-        except ErrorReply:
-            try:
-                self.ask(["KV.KEYSPACE", "CREATE", KEYSPACE, "leaderless", "conflict=merge"])
-            except ErrorReply as error:
-                if "already exists" not in str(error):
-                    raise
+            self.ask(SELECT)
+        except NoKeyspace:
+            self.ask(["KV.KEYSPACE", "CREATE", KEYSPACE, "leaderless", "conflict=merge",
+                      f"n={min(nodes, MAX_REPLICAS)}"])
 
     def count(self, user: str) -> None:
-        self.ask(["SELECT", KEYSPACE], ["KV.AT", self.node.level, "HINCRBY", KEY, user, "1"])
+        self.command("HINCRBY", KEY, user, "1")
 
     def read(self) -> dict[str, int]:
         """The attempts of each user who has any."""
-        words = self.ask(["SELECT", KEYSPACE], ["KV.AT", self.node.level, "HGETALL", KEY])
+        words = self.command("HGETALL", KEY)
         return dict(zip(words[::2], map(int, words[1::2])))
+
+    def command(self, *words: str) -> list[str]:
+        """Does nothing until the keyspace exists, so that no game waits for a majority."""
+        try:
+            return self.ask(SELECT, ["KV.AT", self.node.level, *words])
+        except NoKeyspace:
+            return []
 
     def ask(self, *commands: list[str]) -> list[str]:
         """Returns the last reply. Never retries, because an increment could count twice."""
@@ -66,7 +76,14 @@ class Attempts:
                     reply = read_reply(file)
                 return reply
         except ErrorReply as error:
-            raise ErrorReply(f"Node {node.number} answered: {error}.", error.definite) from error
+            kind = NoKeyspace if "no such keyspace" in str(error) else ErrorReply
+            raise kind(f"Node {node.number} answered: {error}.", error.definite,
+                       node.remedy(str(error).partition(" ")[0])) from error
+        except TimeoutError as error:
+            raise NodeError(f"{node.called()} did not answer in {node.timeout_s:g} s.", False,
+                            node.timeout_remedy()) from error
         except (OSError, ValueError) as error:
             raise NodeError(f"Node {node.number} did not answer on port {node.redis_port}.",
-                            definite=isinstance(error, ConnectionRefusedError)) from error
+                            isinstance(error, ConnectionRefusedError),
+                            "Choose another node, or name its Redis port as in "
+                            "--nodes HOST:PORT/REDIS_PORT.") from error

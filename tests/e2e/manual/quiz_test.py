@@ -7,6 +7,7 @@ Screenshots go to the folder that KVORUM_SCREENSHOTS names, else to build/quiz-s
 import concurrent.futures
 import http.client
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -16,7 +17,7 @@ import tempfile
 import unittest
 import urllib.parse
 
-from harness import ROOT, Cluster, wait_for
+from harness import BINARY, ROOT, Cluster, Connection, free_base_port, wait_for
 from frontends.http_test import ask
 
 from selenium import webdriver
@@ -41,7 +42,10 @@ class Site:
         self.process = subprocess.Popen(
             [sys.executable, QUIZ, "--port", "0", "--machines", machines,
              "--timeout", str(timeout_s)], stdout=subprocess.PIPE, text=True)
-        line = self.process.stdout.readline()
+        self.read_address()
+
+    def read_address(self):
+        line = next(line for line in self.process.stdout if line.startswith("The quiz is at"))
         self.port = int(re.search(r"http://127\.0\.0\.1:(\d+)/", line).group(1))
         self.url = f"http://127.0.0.1:{self.port}"
 
@@ -58,6 +62,35 @@ class Site:
         self.process.terminate()
         self.process.wait()
         self.process.stdout.close()
+
+
+class DevQuiz(Site):
+    """`./dev quiz` in a directory of its own, on free ports, and with the program under test."""
+
+    def __init__(self, folder):
+        self.base = free_base_port(NODES)
+        root = pathlib.Path(folder)
+        for name in ("tools", "examples"):
+            (root / name).symlink_to(os.path.join(ROOT, name))
+        program = root / "build" / "release" / "src" / "app" / "kvorum"
+        program.parent.mkdir(parents=True)
+        program.symlink_to(os.path.abspath(BINARY))
+        script = pathlib.Path(ROOT, "dev").read_text().replace("  build_partial_program\n", "")
+        (root / "dev").write_text(re.sub(r"\b[79]20[1-4]\b",
+                                         lambda port: str(int(port[0]) - 7201 + self.base), script))
+        self.process = subprocess.Popen(
+            ["bash", root / "dev", "quiz", "--port", "0", "--timeout", "60"],
+            stdout=subprocess.PIPE, text=True, start_new_session=True,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+        self.read_address()
+
+    def fault(self, *words):
+        with Connection(self.base) as connection:
+            assert connection.ask("KV.FAULT", *words) == "OK"
+
+    def stop(self):
+        os.killpg(self.process.pid, signal.SIGINT)
+        self.process.communicate()
 
 
 class Browser:
@@ -160,8 +193,23 @@ class Browser:
     def answer(self, question, option):
         self.go(question)
         self.click("label.option", option)
-        self.click("main button")
+        self.click("main button:not([name=next])")
         self.see("That is ")
+
+    def refused(self, status, text):
+        """Chromium logs each status other than 200 as an error."""
+        self.see(text, "[role=alert]")
+        errors = self.errors()
+        assert len(errors) == 1 and f"status of {status}" in errors[0], errors
+
+    def value(self, selector):
+        return self.find(selector).get_property("value")
+
+    def shots(self, name):
+        for size, width in ((NARROW, "narrow"), (WIDE, "wide")):
+            self.look(size)
+            self.shot(f"{name}-{width}")
+            assert not self.too_wide(), f"{name} {width}"
 
     def add_question(self, text, options, right):
         self.go("/question/new")
@@ -178,19 +226,21 @@ def address(cluster, node):
     return f"127.0.0.1:{cluster.base + 2000 + node - 1}"
 
 
-class OnCluster(unittest.TestCase):
+class WithBrowser(unittest.TestCase):
+    def browser(self, site=None):
+        browser = Browser(site or self.site)
+        self.addCleanup(browser.close)
+        self.addCleanup(lambda: self.assertEqual(browser.errors(), []))
+        return browser
+
+
+class OnCluster(WithBrowser):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(NODES, "--level", "eventual")
         cls.addClassCleanup(cls.cluster.destroy)
         cls.site = Site(cls.cluster)
         cls.addClassCleanup(cls.site.stop)
-
-    def browser(self, site=None):
-        browser = Browser(site or self.site)
-        self.addCleanup(browser.close)
-        self.addCleanup(lambda: self.assertEqual(browser.errors(), []))
-        return browser
 
 
 class Pages(OnCluster):
@@ -346,6 +396,79 @@ class Pages(OnCluster):
         self.assertEqual(self.site.ask("GET", "/style.css")[0], 200)
 
 
+class Changes(OnCluster):
+    def test_the_second_editor_of_a_question_is_warned_and_keeps_the_text(self):
+        browser = self.browser()
+        first = browser.driver.current_window_handle
+        browser.driver.switch_to.new_window("tab")
+        second = browser.driver.current_window_handle
+
+        def mark():
+            browser.click(".edit-row:has([value=Bob]) input[type=radio]")
+
+        def remove():
+            browser.click(".edit-row:has([value=Bob]) input[type=checkbox]")
+
+        def delete():
+            browser.click("button", "Delete this question")
+            browser.see("Delete this question?", "h1")
+            browser.shots("delete")
+
+        for change, other, warning in (
+                (remove, mark, '"Bob" was removed.'),
+                (mark, remove, "Mark the option that is right."),
+                (lambda: browser.type("textarea", "Who else?"), mark, 'It now reads "Who else?"'),
+                (delete, mark, "Somebody has deleted this question.")):
+            question = browser.add_question("Who?", ["Ada", "Bob", "Eve"], 0)
+            browser.go(question + "/edit")
+            browser.driver.switch_to.window(first)
+            browser.go(question + "/edit")
+            change()
+            browser.click("main .actions button")
+            browser.find("[role=status]")
+            browser.driver.switch_to.window(second)
+            other()
+            browser.type("textarea", "Who was first?")
+            browser.click("button", "Save")
+            browser.refused(409, warning)
+            browser.shots("second-editor")
+            self.assertEqual(browser.value("textarea"), "Who was first?")
+            if other is remove:
+                browser.click(".edit-row:has([value=Eve]) input[type=radio]")
+            browser.click("button", "Save")
+            browser.see("Who was first?", "h1")
+            saved = browser.path()
+            browser.go(saved + "/edit")
+            self.assertEqual(browser.value(".edit-row:has([type=radio]:checked) [type=text]"),
+                             "Eve" if other is remove else "Bob")
+
+    def test_next_question_saves_another_option(self):
+        browser = self.browser()
+        browser.sign_in("Nancy")
+        browser.answer("/question/2", "Six")
+        browser.click("label.option", "Five")
+        browser.shots("next")
+        browser.click("button", "Next question")
+        browser.see("Your new answer was saved.")
+        self.assertEqual(browser.path(), "/question/1")
+        browser.go("/question/2")
+        browser.see("Five", "label.own")
+
+    def test_a_cookie_of_an_earlier_cluster_gets_a_place_and_its_name_stays_whole(self):
+        browser = self.browser()
+        browser.go("/")
+        browser.driver.add_cookie({"name": "quiz_user", "value": "gone:Wolfeschlegelstein"})
+        browser.answer("/question/2", "Five")
+        browser.go("/scores")
+        self.assertRegex(browser.text("tr.you"), r"Wolfeschlegelstein\s\(you\) 1 1 1\b")
+        browser.shots("board")
+        browser.look(NARROW)
+        self.assertEqual(browser.driver.execute_script("""
+            const name = document.createRange();
+            name.selectNode(document.querySelector("tr.you .name").firstChild);
+            return name.getClientRects().length"""), 1)
+
+
 class Scores(OnCluster):
     """Without a browser, so that two requests can be sent at once."""
 
@@ -374,7 +497,7 @@ class Scores(OnCluster):
 
     def expect(self, right, answered, attempts):
         def agree():
-            row = re.search(r'<tr class="you">.*', self.page("/scores")).group()
+            row = re.search(r'<tr class="you">.*?</tr>', self.page("/scores")).group()
             marks = self.page("/")
             shown = (*map(int, re.findall(r'"number">(\d+)', row)[1:]),
                      marks.count("you were right"), marks.count("you were wrong"))
@@ -396,6 +519,17 @@ class Scores(OnCluster):
                           (("user", "Ann"), ("question", "Twice?"), (f"option:{token}",))],
                          [1, 1, 2])
 
+    def test_fewer_attempts_break_a_tie(self):
+        node = self.cookie
+        for name, answers in (("Cid", ((2, 0), (2, 1), (2, 2))), ("Dee", ((2, 2), (3, 0)))):
+            self.cookie = node
+            self.sign_in(name)
+            for question, option in answers:
+                self.post(f"/question/{question}", {"option": option})
+        self.expect(1, 2, 2)
+        self.assertEqual(re.findall("Cid|Dee", self.page("/scores").partition("<main>")[2]),
+                         ["Dee", "Cid"])
+
     def test_scores_follow_changed_answers_and_questions(self):
         self.sign_in("Bob")
         right = ask(self.cluster, 1, "GET", "/get?key=question:1&level=quorum").json()["right"]
@@ -403,8 +537,8 @@ class Scores(OnCluster):
         for option, counts in ((wrong, (0, 1, 1)), (right, (1, 1, 2)), (wrong, (0, 1, 3))):
             self.post("/question/1", {"option": option})
             self.expect(*counts)
-        self.post("/question/1/edit", {"text": "Q", "right": wrong, "text-0": "a", "was-0": "a",
-                                       "text-1": "b", "was-1": "b"})
+        self.post("/question/1/edit", {"text": "Q", "was": "Q", "right": wrong, "was-right": right,
+                                       "text-0": "a", "was-0": "a", "text-1": "b", "was-1": "b"})
         self.expect(1, 1, 3)
         self.post("/question/1/delete", {})
         self.expect(0, 0, 3)
@@ -443,6 +577,27 @@ class DeadNode(OnCluster):
         browser.go("/scores")
         browser.see("2", "tr.you")
         self.assertRegex(browser.text("tr.you"), r"Grace \(you\) 2 3 3\b")
+
+    def test_a_form_outlives_its_node_and_new_visitors_get_another(self):
+        browser = self.browser()
+        browser.choose(1)
+        browser.sign_in("Jim")
+        browser.go("/question/new")
+        browser.type("textarea", "Is it kept?")
+        browser.type("input[name=text-new-0]", "Yes")
+        browser.type("input[name=text-new-1]", "No")
+        browser.click("input[name=right][value=new-0]")
+        self.cluster.kill(1)
+        self.addCleanup(self.cluster.restart, 1)
+        browser.click("button", "Save")
+        browser.refused(503, "Nothing was saved. Choose another node")
+        browser.shots("kept")
+        self.assertEqual(browser.value("textarea"), "Is it kept?")
+        browser.click("label.node", "node 3 ")
+        browser.click("button", "Save")
+        browser.see("Is it kept?", "h1")
+        browser.see("node 3", "header")
+        self.assertEqual({self.site.ask("GET", "/users")[0] for _ in range(30)}, {200})
 
     def test_a_frozen_node_leads_to_the_settings_too(self):
         site = Site(self.cluster, timeout_s=1)
@@ -517,6 +672,60 @@ class Halves(OnCluster):
         for browser in (self.one, self.two):
             browser.go("/question/2")
             browser.see("replicas are up, r=2", "[role=alert]")
+
+
+class Partitions(WithBrowser):
+    def play(self, browser, node, name):
+        browser.choose(node, "one")
+        browser.sign_in(name)
+        browser.go("/")
+        self.assertEqual(len(browser.driver.find_elements(By.CSS_SELECTOR, ".questions li")), 7)
+        browser.answer("/question/2", "Six")
+        browser.answer("/question/2", "Five")
+        browser.go("/scores")
+        return browser.text("tr.you")
+
+    def test_dev_quiz_plays_on_every_node_through_both_kinds_of_partition(self):
+        site = DevQuiz(self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-")))
+        self.addCleanup(site.stop)
+        browser = self.browser(site)
+        for kind, cuts in (("Half", ("1 3", "1 4", "2 3", "2 4")), ("Alone", ("3 *",))):
+            for cut in cuts:  # the first ones come before the first page view
+                site.fault("cut", *cut.split())
+            for node in range(1, NODES + 1):
+                self.assertRegex(self.play(browser, node, f"{kind}{node}"), r" 1 1 2\b")
+            browser.choose(3)
+            browser.go("/scores")
+            browser.see('choose that "one" replica is enough', "[role=alert]")
+            browser.shots("partition")
+            site.fault("heal")
+
+        wait_for(lambda: site.ask("GET", "/scores")[1].count('"number">2</td><td class="bar') == 8,
+                 "all players, with their attempts")
+        browser.go("/question/2")
+        browser.click("label.option", "Six")
+        site.fault("cut", 3, "*")
+        wait_for(lambda: site.ask("GET", "/", Cookie=f"quiz_node={address(site, 3)}")[0] == 303,
+                 "node 3 to notice the partition")
+        browser.click("button", "Change my answer")
+        browser.refused(503, 'Nothing was saved. If the network is partitioned')
+        browser.shots("again")
+        browser.click("label.level", "one")
+        browser.click("button", "Send again")
+        browser.see("Six", "label.own")
+
+    def test_a_site_that_starts_during_a_partition_plays_on_both_sides(self):
+        cluster = Cluster(NODES, "--level", "eventual", "-N", NODES)
+        self.addCleanup(cluster.destroy)
+        for pair in ("1 3", "1 4", "2 3", "2 4"):
+            cluster.ask(1, "KV.FAULT", "cut", *pair.split())
+        site = Site(cluster)
+        self.addCleanup(site.stop)
+        browser = self.browser(site)
+        for node in (1, 3):
+            self.assertRegex(self.play(browser, node, f"Early{node}"), r" 1 1 1\b")
+        cluster.ask(1, "KV.FAULT", "heal")
+        wait_for(lambda: "quiz-scores" in str(cluster.ask(3, "KV.KEYSPACE", "LIST")), "counters")
 
 
 class Flags(unittest.TestCase):
