@@ -46,7 +46,7 @@ std::string explain_html(const History& history, const Verdict& verdict, const s
     json += ']';
   }
   json += "],";
-  const PageData page(history, verdict, std::max(kMaxOperations, verdict.core.size()));
+  const PageData page(history, verdict, kMaxOperations);
   if (!verdict.anomaly.type.empty()) {
     append_anomaly_data(history, verdict.anomaly, page, json);
   }

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <limits>
 #include <numeric>
 
 #include "check/report/parts.h"
@@ -30,38 +29,33 @@ class Names {
   std::vector<std::uint32_t> order_;
 };
 
-// The core and what is nearest to its window, in the history's order.
-std::vector<std::uint32_t> chosen(const History& history, const std::vector<std::uint32_t>& core,
-                                  std::size_t most) {
-  std::vector<std::uint32_t> all(history.operations.size());
-  std::iota(all.begin(), all.end(), 0U);
-  if (all.size() <= most) {
-    return all;
-  }
-  std::int64_t begin = kNever;
-  std::int64_t end = std::numeric_limits<std::int64_t>::min();
-  std::vector<bool> in_core(all.size());
+// For each operation in the order of their starts, whether the page has it: the core, and an
+// unbroken stretch around each of its operations. Without a core, the first ones.
+std::vector<bool> chosen(const std::vector<std::uint32_t>& by_start,
+                         const std::vector<std::uint32_t>& core, std::size_t most) {
+  std::vector<bool> in_core(by_start.size());
   for (const auto i : core) {
-    const auto& operation = history.operations[i];
-    begin = std::min(begin, operation.start_ns);
-    end = std::max(end, operation.end_ns == kNever ? operation.start_ns : operation.end_ns);
     in_core[i] = true;
   }
-  const auto distance = [&](std::uint32_t i) -> std::int64_t {
-    const auto& operation = history.operations[i];
-    if (in_core[i]) {
-      return -1;
+  std::vector<bool> kept(by_start.size());
+  std::vector<std::size_t> queue;
+  const auto keep = [&](std::size_t at) {
+    if (at < kept.size() && !kept[at] && queue.size() < std::max(most, core.size())) {
+      kept[at] = true;
+      queue.push_back(at);
     }
-    return core.empty()
-               ? operation.start_ns - history.origin_ns
-               : std::max({std::int64_t{0}, begin - operation.end_ns, operation.start_ns - end});
   };
-  const auto limit = all.begin() + static_cast<std::ptrdiff_t>(most);
-  std::nth_element(all.begin(), limit, all.end(),
-                   [&](auto a, auto b) { return distance(a) < distance(b); });
-  all.erase(limit, all.end());
-  std::sort(all.begin(), all.end());
-  return all;
+  for (std::size_t at = 0; at < by_start.size(); ++at) {
+    if (in_core[by_start[at]] || (core.empty() && at == 0)) {
+      keep(at);
+    }
+  }
+  for (std::size_t next = 0; next < queue.size();) {
+    const auto at = queue[next++];
+    keep(at == 0 ? at : at - 1);
+    keep(at + 1);
+  }
+  return kept;
 }
 
 // JSON inside a script element: nothing in it may end the element.
@@ -111,10 +105,25 @@ void append_operation(const History& history, const Operation& op, std::int64_t 
 }  // namespace
 
 PageData::PageData(const History& history, const Verdict& verdict, std::size_t most)
-    : history_(history),
-      verdict_(verdict),
-      core_(in_time_order(history, verdict.core)),
-      operations_(chosen(history, core_, most)) {
+    : history_(history), verdict_(verdict), core_(in_time_order(history, verdict.core)) {
+  std::vector<std::uint32_t> all(history.operations.size());
+  std::iota(all.begin(), all.end(), 0U);
+  std::ranges::stable_sort(all, {},
+                           [&](std::uint32_t i) { return history.operations[i].start_ns; });
+  const auto kept = chosen(all, core_, most);
+  for (std::size_t at = 0; at < all.size(); ++at) {
+    const auto& operation = history.operations[all[at]];
+    if (kept[at]) {
+      operations_.push_back(all[at]);
+      continue;
+    }
+    if (at == 0 || kept[at - 1]) {
+      omitted_.push_back({operation.start_ns, operation.start_ns, 0});
+    }
+    omitted_.back().to_ns = operation.start_ns;
+    ++omitted_.back().operations;
+  }
+  std::ranges::sort(operations_);
   auto first = kNever;
   for (std::size_t i = 0; i < operations_.size(); ++i) {
     place_[operations_[i]] = i;
@@ -141,6 +150,15 @@ void PageData::append(std::string& out) const {
   fmt::format_to(at, R"("fits":{},"total":{},"base":{},)", verdict_.prefix.size(),
                  history_.operations.size(), base_ - history_.origin_ns);
   out += history_.has_times ? "" : R"("untimed":true,)";
+  if (!omitted_.empty()) {
+    JsonWriter json(out += R"("omitted":)");
+    json.begin_array();
+    for (const auto& [from_ns, to_ns, operations] : omitted_) {
+      json.array(from_ns - base_, to_ns - base_, operations);
+    }
+    json.end_array();
+    out += ',';
+  }
   Names clients;
   Names keys;
   out += "\"ops\":[";

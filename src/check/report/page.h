@@ -16,7 +16,8 @@
 namespace kvorum::check {
 
 // A history and its verdict as data for page.js. Of a history with more than `most` operations it
-// holds those nearest to the verdict's core. History and verdict must outlive it.
+// holds those around the verdict's core, and says which stretches it omits. History and verdict
+// must outlive it.
 class PageData {
  public:
   PageData(const History& history, const Verdict& verdict, std::size_t most);
@@ -30,10 +31,17 @@ class PageData {
   void append(std::string& out) const;
 
  private:
+  struct Omitted {
+    std::int64_t from_ns = 0;  // the starts of its first and last operation
+    std::int64_t to_ns = 0;
+    std::size_t operations = 0;
+  };
+
   const History& history_;
   const Verdict& verdict_;
   std::vector<std::uint32_t> core_;
   std::vector<std::uint32_t> operations_;
+  std::vector<Omitted> omitted_;
   std::unordered_map<std::uint32_t, std::size_t> place_;
   std::int64_t base_ = 0;
 };

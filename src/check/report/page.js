@@ -25,6 +25,9 @@ for (const o of ops) {
   widen(o.start, o.end === null ? o.start : o.end);
   if (o.final && o.node && !busy.has(o.client)) data.clients[o.client] = `node ${o.node} at rest`;
 }
+// The stretches of a long history that are not on the page.
+const omitted = (data.omitted || []).map(([start, end, count]) =>
+  ({start, end, text: `${count.toLocaleString("en")} operations not shown`}));
 if (!ops.length) { first = 0; last = 1; }
 
 const named = (c) => /^\d+$/.test(data.clients[c]) ? `client ${data.clients[c]}` : data.clients[c];
@@ -253,6 +256,13 @@ function step_of(room) {
   return Math.max(1, [1, 2, 5, 10].find((m) => m * power >= rough) * power);
 }
 const visible_gaps = () => time_scale.gaps.filter((gap) => gap.end > from && gap.start < to);
+// In pixels, with a text if it fits.
+function visible_omissions() {
+  return omitted.filter(({start, end}) => end > from && start < to).map(({start, end, text}) => {
+    const left = Math.max(x(start), gutter), w = Math.min(x(end), width) - left;
+    return {left, w, text: [text, "not shown"].find((s) => s.length * CHAR + 8 <= w) || ""};
+  });
+}
 // One where each gap ends, and regular ones between the gaps, as far as their labels have room.
 function marks_between_gaps(step) {
   const gaps = visible_gaps(), starts = [from, ...gaps.map((gap) => gap.end)];
@@ -310,7 +320,8 @@ function fill_verdict(show_one) {
   $("answer").textContent = data.answer;
   $("answer").classList.add(data.answer);
   $("model").textContent = data.model;
-  say($("sentence"), data.sentence);
+  const holds = "The history is allowed by this model: no operations contradict each other.";
+  say($("sentence"), data.sentence || (data.answer === "ok" ? holds : ""));
   for (const o of core) {
     const row = add($("core"), "tr", undefined, "pick");
     add(add(row, "td", undefined, "num"), "span", o.no, "no");

@@ -238,7 +238,8 @@ TEST(ReportPage, KeepsWhatIsNearestToTheCore) {
   verdict.answer = Answer::kViolation;
   verdict.core = {5, 30'000, 30'001};
   const auto whole = data_of(explain_html(history, verdict));
-  EXPECT_THAT(whole, HasSubstr("\"total\":50000,\"base\":50,"));
+  EXPECT_THAT(whole, HasSubstr(R"("total":50000,"base":0,"omitted":[[66700,233350,16666],)"
+                               R"([366660,499990,13334]],)"));
   verdict.core = {30'000, 30'001};
   const auto near = data_of(explain_html(history, verdict));
   EXPECT_THAT(near, AllOf(HasSubstr("\"base\":200010,"), HasSubstr("\"core\":[9999,10000]")));

@@ -184,7 +184,10 @@ std::vector<check::Verdict> add_run(const RunRecord& record, std::chrono::nanose
                                  ? std::optional(*result.conflict_losses + *record.conflict_losses)
                                  : std::nullopt;
   }
-  return add_play(record, budget, result.side);
+  // A run that breaks the invariant is not as expected, as its own report says.
+  auto with_invariant = record;
+  expect_compared_invariant(with_invariant);
+  return add_play(with_invariant, budget, result.side);
 }
 
 std::vector<std::string> weakest_that_kept_invariant(const std::vector<LevelResult>& results) {

@@ -66,7 +66,7 @@ inline constexpr const char* kPartitionFaults = "network partitions";
 
 // The application's invariant and the outcomes that the scenario forbids. Empty if it has neither.
 std::string describe_invariant(const Scenario& scenario);
-// Adds them to the expectations of a run that is kept because it breaks one.
+// Adds them to the expectations of a run.
 void expect_compared_invariant(RunRecord& record);
 
 // `record` has been checked. Returns the violations of the compared models.

@@ -124,9 +124,7 @@ function prepare_rows({rows: given, finished}) {
 function filter_rows(all, {topics, key, node, lost_only}) {
   return all.filter((row) => {
     if (!row.topic) return true;
-    if (lost_only && (row.type === "receive" || (row.type === "send" && !is_lost(row)))) {
-      return false;
-    }
+    if (lost_only && !is_lost(row)) return false;
     return topics.has(row.topic) && (!node || row.nodes.includes(node)) &&
       (key === null || !row.keys || row.keys.includes(key));
   });

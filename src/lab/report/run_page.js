@@ -151,6 +151,14 @@ function draw() {
   for (const o of new Set([hovered, picked])) if (o) draw_chosen(o);
   draw_frame();
   draw_gaps();
+  draw_omissions();
+}
+
+function draw_omissions() {
+  for (const {left, w, text} of visible_omissions()) {
+    put($("rows"), "rect", {class: "omitted", x: left, y: AXIS, width: w, height: tall});
+    put($("frame"), "text", {class: "label on-card middle", x: left + w / 2, y: AXIS + 14}, text);
+  }
 }
 
 // A shortened period is shaded, and the axis is a zigzag above it.
@@ -524,6 +532,9 @@ function fill_legend() {
     put(svg, "path", {class: "idle", d: "M1 4h18v10H1z"});
     put(svg, "path", {class: "axis-break", d: `M1 4${"l1.5 -3l3 6l1.5 -3".repeat(3)}`});
   });
+  if (omitted.length) entry("operations not shown", (svg) => {
+    put(svg, "path", {class: "omitted", d: "M1 2h18v12H1z"});
+  });
   if (core.length) entry("contradiction", (svg) => {
     put(svg, "rect", {class: "core", x: 2, y: 3, width: 16, height: 10, rx: 3});
   });
@@ -532,6 +543,7 @@ function fill_legend() {
 // Something happens during an operation, and when a fault, a leader or a node's value changes.
 const shortened_scale = new TimeScale([
   ...ops.map((o) => [o.start, o.end ?? o.start]),
+  ...omitted.map(({start, end}) => [start, end]),
   ...[...data.faults.flatMap((f) => [f.from, f.to]), ...data.held.map(([, at]) => at),
     ...data.led.flatMap((term) => term.slice(2))]
     .filter((at) => at >= first && at <= last).map((at) => [at, at]),

@@ -141,6 +141,48 @@ class Page(Report):
             self.assertEqual(self.find("#clients-move").is_displayed(), pool)
             self.assertIn("delayed messages", self.text("#faults-tried"))
 
+    def check(self, operations):
+        """Opens the checker's page for (op, key, value), one after another."""
+        path = os.path.join(self.dir, "history.jsonl")
+        with open(path, "w", encoding="utf-8") as file:
+            for i, (op, key, value) in enumerate(operations):
+                print(json.dumps({"client": i % 3, "op": op, "key": key, "value": value,
+                                  "start_ns": 1000 * i, "end_ns": 1000 * i + 900,
+                                  "ok": True}), file=file)
+        page = os.path.join(self.dir, "check.html")
+        run("check", "--model", "linearizable", "--html", page, path, check=False)
+        self.driver.get(f"file://{page}")
+
+    def test_the_report_of_ok_has_a_sentence(self):
+        self.check([("put", "x", "1"), ("get", "x", "1")])
+        self.assertIn("allowed by this model", self.text("#sentence"))
+
+    def test_the_contradiction_appears_whichever_key_is_selected(self):
+        self.check([("put", "x", "1"), ("put", "y", "1"), ("put", "x", "2"), ("get", "x", "1")])
+        Select(self.find("#key")).select_by_visible_text("y (1)")
+        self.assertFalse(self.driver.execute_script("return core.some((o) => o.row)"))
+        self.find("#to-core").click()
+        self.assertTrue(self.driver.execute_script("return core.every((o) => o.row)"))
+        self.assertEqual(self.find("#key").get_property("value"), "")
+
+    def test_a_long_history_marks_the_one_stretch_that_it_omits(self):
+        self.check([("put", "x", "1"), ("put", "x", "2"),
+                    *(("put", "y", str(i)) for i in range(29_998)), ("get", "x", "1")])
+        self.assertEqual(self.driver.execute_script("return omitted.map((o) => o.text)"),
+                         ["10,001 operations not shown"])
+        self.assertIn("not shown", self.driver.execute_script("return visible_omissions()[0].text"))
+        self.assertEqual(self.driver.execute_script(
+            "return ops.filter((o, i) => i && o.start - ops[i - 1].start > 1000).length"), 1)
+
+    def test_a_run_that_breaks_the_invariant_is_not_as_expected_in_a_comparison(self):
+        out = os.path.dirname(self.page)
+        run("run", os.path.join(SCENARIOS, "counter-in-partition.json"), "--sim", "--seed", 1,
+            "--repeat", 1, "--compare=linearizable,eventual+conflict=lww", "--out", out)
+        self.driver.get(f"file://{out}/comparison.html")
+        rows = self.driver.execute_script("return data.allowed")
+        self.assertEqual(rows[:2], [["invariant", "kept", "broken"],
+                                    ["runs as expected", "1 of 1", "0 of 1"]])
+
     def test_idle_time_does_not_squeeze_the_operations(self):
         self.open({"clients": [{"requests": [put("x", 1), {"type": "sleep", "ms": 5000},
                                              put("x", 2)]}]})
@@ -191,6 +233,7 @@ class Page(Report):
         self.assertNotRegex(self.text(), "a =|Heartbeat")
         self.find("#only-lost").click()
         self.assertEqual(set(re.findall(r"(\d)→", self.text())), {"3"})
+        self.assertNotRegex(self.text(), r"client \d|applies")
         Select(self.find("#only-node")).select_by_visible_text("node 2")
         self.assertNotIn("3→1", self.text())
 
