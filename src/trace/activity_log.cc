@@ -11,7 +11,10 @@
 #include "commands/prefixes.h"
 #include "dynamo/core.h"
 #include "dynamo/merge/patch.h"
+#include "dynamo/records/table.h"
 #include "health/node_status.h"
+#include "kv/machine/machine.h"
+#include "kv/storage/table.h"
 #include "node/base/cluster/metadata.h"
 #include "node/base/session/immediate.h"
 #include "node/base/session/session.h"
@@ -24,6 +27,8 @@ namespace kvorum::trace {
 namespace {
 
 using node::Handler;
+
+constexpr const char* kOnDisk = "(on disk)";
 
 // The console and the tools poll the other commands, and these would hide the clients' requests.
 bool accesses_data(const node::NamedArgs& command) {
@@ -59,6 +64,28 @@ struct LoggedRecord {
   std::optional<dynamo::Context> context;  // nothing for deltas
 };
 
+// `large`: as for merged_state_of().
+LoggedRecord logged_row(const Keyspace& keyspace, ByteView key, const dynamo::Row& row,
+                        const dynamo::LargeRecord* large) {
+  std::vector<std::string> values;
+  std::vector<std::string> versions;
+  for (const auto& sibling : std::span(row.siblings.data(), row.siblings.size())
+                                 .first(std::min(row.siblings.size(), kMaxItems))) {
+    values.push_back(sibling.deleted ? "(deleted)" : sibling.cold ? kOnDisk : shown(sibling.value));
+    versions.push_back(version_text(sibling.dot));
+  }
+  if (keyspace.conflict == Conflict::kMerge && !row.siblings.front().cold) {
+    const auto merged = merged_state_of(key, row, large).siblings.front().value;
+    return LoggedRecord{fmt::format("{} = {}", shown(key), merged ? shown(*merged) : "(deleted)"),
+                        " clock=" + clock_text(row.context), row.context};
+  }
+  return LoggedRecord{
+      fmt::format("{} = {}{}", shown(key), fmt::join(values, " | "),
+                  row.siblings.size() > kMaxItems ? " | ..." : ""),
+      fmt::format(" version={} clock={}", fmt::join(versions, "|"), clock_text(row.context)),
+      row.context};
+}
+
 // Nothing if the bytes hold no write.
 std::optional<LoggedRecord> read_logged_record(const Keyspace& keyspace, ByteView key,
                                                ByteView bytes) {
@@ -75,23 +102,39 @@ std::optional<LoggedRecord> read_logged_record(const Keyspace& keyspace, ByteVie
   if (bytes.empty() || !decode(reader, row) || row.siblings.empty()) {
     return std::nullopt;
   }
-  std::vector<std::string> values;
-  std::vector<std::string> versions;
-  for (const auto& sibling : std::span(row.siblings.data(), row.siblings.size())
-                                 .first(std::min(row.siblings.size(), kMaxItems))) {
-    values.push_back(sibling.deleted ? "(deleted)" : shown(sibling.value));
-    versions.push_back(version_text(sibling.dot));
+  return logged_row(keyspace, key, row, nullptr);
+}
+
+// These two stop once `records` has more than kMaxDumpedKeys.
+void append_ordered_rows(const kv::Table& table, std::vector<LoggedRecord>& records) {
+  std::vector<const kv::Row*> rows;
+  for (std::uint64_t at = 0; at < kv::Rows::kEnd && records.size() <= kMaxDumpedKeys;) {
+    rows.clear();
+    table.rows().next_bucket(at, rows);
+    for (const auto* row : rows) {
+      if (!row->gone()) {
+        const auto value = row->cold() ? kOnDisk
+                           : row->is_flat_string()
+                               ? shown(row->value())
+                               : fmt::format("({} bytes)", table.value_bytes(*row));
+        records.push_back({fmt::format("{} = {}", shown(row->key()), value),
+                           fmt::format(" version={}", row->version().packed), std::nullopt});
+      }
+    }
   }
-  if (keyspace.conflict == Conflict::kMerge) {
-    const auto merged = merged_state_of(key, row, nullptr).siblings.front().value;
-    return LoggedRecord{fmt::format("{} = {}", shown(key), merged ? shown(*merged) : "(deleted)"),
-                        " clock=" + clock_text(row.context), row.context};
-  }
-  return LoggedRecord{
-      fmt::format("{} = {}{}", shown(key), fmt::join(values, " | "),
-                  row.siblings.size() > kMaxItems ? " | ..." : ""),
-      fmt::format(" version={} clock={}", fmt::join(versions, "|"), clock_text(row.context)),
-      row.context};
+}
+
+void append_leaderless_rows(const Keyspace& keyspace, const dynamo::Table& table,
+                            std::vector<LoggedRecord>& records) {
+  table.each({}, [&](const std::string& key, const dynamo::Row& row) {
+    if (!row.siblings.empty()) {
+      auto& record = records.emplace_back(logged_row(keyspace, key, row, table.large_of(key)));
+      if (const auto deadline = row.siblings.front().deadline) {
+        record.fields += fmt::format(" expires={}", deadline->value());
+      }
+    }
+    return records.size() <= kMaxDumpedKeys;
+  });
 }
 
 }  // namespace
@@ -125,7 +168,9 @@ class ActivityLog::LoggedRequest final : public node::RequestTrace {
         charge_(*session.account, node::MemoryKind::kRequests,
                 node::block_bytes(sizeof(*this)) + node::string_bytes(text_.capacity())) {
     const node::Invocation call(args);
-    accesses_data_ = accesses_data(call.innermost());
+    const auto command = call.innermost();
+    accesses_data_ = accesses_data(command);
+    is_dump_ = accesses_data_ && command.spec->op == Op::kDump;
     if (const auto& wrappers = call.wrappers()) {
       level_ = wrappers->level;
     }
@@ -148,6 +193,9 @@ class ActivityLog::LoggedRequest final : public node::RequestTrace {
                                 : "ok",
                     keyspace != nullptr ? word(keyspace->name) : "none",
                     fields(session, *pending.request, error.has_value()), word(session.address)));
+    if (is_dump_ && !error && !is_queued && keyspace != nullptr) {
+      log_.print_dump(*keyspace);
+    }
   }
 
  private:
@@ -167,6 +215,7 @@ class ActivityLog::LoggedRequest final : public node::RequestTrace {
   const std::string text_;
   const node::Charge charge_;
   bool accesses_data_ = false;
+  bool is_dump_ = false;
   std::optional<Level> level_;  // of KV.AT
 };
 
@@ -210,6 +259,33 @@ void ActivityLog::print(const char* kind, const std::string& text, PartitionId p
   if (const auto* const keyspace = metadata_->keyspace_of(partition)) {
     print_(node::LogLevel::kInfo,
            fmt::format("{:<9} {}  keyspace={}{}", kind, text, word(keyspace->name), fields));
+  }
+}
+
+void ActivityLog::print_dump(const Keyspace& keyspace) const {
+  std::vector<LoggedRecord> records;
+  bool is_partial = false;
+  const auto& core = *node_->leaderless();
+  for (auto partition = keyspace.first_partition; keyspace.has(partition);
+       partition = partition.next()) {
+    if (const auto* const machine = node_->machine(partition)) {
+      if (machine->is_locked()) {  // by a long write, which has changed only some of its keys
+        is_partial = true;
+      } else {
+        append_ordered_rows(machine->table(), records);
+      }
+    } else if (core.holds(partition)) {
+      append_leaderless_rows(keyspace, *core.table(partition), records);
+    }
+  }
+  is_partial = is_partial || records.size() > kMaxDumpedKeys;
+  records.resize(std::min(records.size(), kMaxDumpedKeys));
+  std::ranges::sort(records, {}, &LoggedRecord::text);
+  for (const auto& record : records) {
+    print("dump", record.text, keyspace.first_partition, record.fields);
+  }
+  if (is_partial || records.empty()) {
+    print("dump", is_partial ? "(more keys)" : "(no keys)", keyspace.first_partition, "");
   }
 }
 

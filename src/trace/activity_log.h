@@ -19,6 +19,8 @@ namespace kvorum::trace {
 // One command of a Raft log gets a line for each of this many keys, and one for the rest.
 inline constexpr std::size_t kMaxLoggedKeys = 16;
 inline constexpr std::size_t kMaxLoggedArguments = 6;
+// After KV.DUMP, this many keys of the node's own replica get a line.
+inline constexpr std::size_t kMaxDumpedKeys = 1000;
 
 // A request as the log shows it. Only data commands have arguments, and scripts only their keys,
 // so it contains no password.
@@ -71,6 +73,7 @@ class ActivityLog final : public node::Observer, private node::KeyObserver {
                       ByteView bytes) const;
   void print_sent(const dynamo::Message& message) const;
   void print_conflicts();
+  void print_dump(const Keyspace& keyspace) const;
   std::string receipt_fields(const Receipt& receipt) const;
   std::string leader_field(PartitionId partition) const;
   void print(const char* kind, const std::string& text, PartitionId partition,

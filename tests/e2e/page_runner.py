@@ -7,6 +7,7 @@ if it has one of these forms:
     COMMAND    # (integer) 2, # (nil)        redis-cli's last reply is exactly that
     COMMAND    # in terminal 2               it runs beside the following commands
     # Terminal 2 prints "text".              that command prints the text, now or soon
+    # Type "text" in terminal 2.             that command, a `kvorum cli`, reads the line
     # Press Ctrl-C in terminal 2.            that command is stopped
 
 Any other command must exit with 0 and print no error. A block of the type `text` right after a
@@ -35,6 +36,7 @@ OUTCOME = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')
 LAST_REPLY = re.compile(r" # (?:\(integer\) (-?\d+)|\(nil\))")
 TERMINAL = re.compile(r"(.+) # in terminal (\d)")
 PRINTS = re.compile(r'# Terminal (\d) prints "(.+)"')
+TYPE = re.compile(r'# Type "([^"]+)" in terminal (\d)')
 CTRL_C = re.compile(r"# Press Ctrl-C in terminal (\d)")
 FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:(?!.* Killed )|curl:|visit.py:|Traceback)", re.M)
 END = "the command has ended with"
@@ -152,6 +154,11 @@ class PageRunner:
                 terminals[found[2]] = found[1]
                 log = f"terminal{found[2]}.log"  # emptied before the next step can read it
                 line = f": >{log}; {found[1]} >{log} 2>&1 & terminal{found[2]}=$!"
+                if re.fullmatch(r"kvorum cli -p \d+ *", found[1]):
+                    keys = f"terminal{found[2]}.in"
+                    line = f"mkfifo {keys}; " + line.replace(" 2>&1 ", f" 2>&1 <>{keys} ")
+            elif found := TYPE.match(line):
+                line = f"timeout 30 tee terminal{found[2]}.in <<<'{found[1]}'"
             elif found := CTRL_C.match(line):
                 line = f"kill $terminal{found[1]} && wait $terminal{found[1]}"
                 # The signal kills these.

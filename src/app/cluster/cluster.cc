@@ -2,11 +2,11 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
+#include "app/common/config/bootstrap_flags.h"
 #include "app/common/config/config.h"
 #include "app/common/local_cluster/cluster_ops.h"
 #include "app/common/unit_flags.h"
 #include "app/common/verbs.h"
-#include "model/spelling.h"
 
 namespace kvorum::app {
 namespace {
@@ -21,51 +21,6 @@ struct ClusterFlags {
   bool force = false;
   bool ignore_zones = false;
 };
-
-std::string check_level(const std::string& word) {
-  const auto level = parse_main_level(word);
-  return level || word == "session" ? std::string() : level.error().detail;
-}
-
-// The keyspace `main`, when the cluster is formed.
-void add_main(CLI::App* start, MainWords& main) {
-  const CLI::Range count(1u, std::uint32_t{Keyspace::kMaxReplicas});
-  start
-      ->add_option("--partitions", main.partitions,
-                   "Number of partitions (default 1; leaderless 12)")
-      ->check(CLI::Range(1u, kMaxPartitions));
-  start
-      ->add_option(
-          "--level", main.level,
-          "Default consistency level: linearizable (default), lease, sequential or "
-          "prefix. With eventual, one, session, causal, quorum or all, `main` is leaderless")
-      ->transform([](const std::string& word) { return standard_spelling(word); })
-      ->check(check_level);
-  start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);
-  start->add_option("-W", main.w, "Leaderless: acknowledgements that a write waits for")
-      ->check(count);
-  start->add_option("-R", main.r, "Leaderless: replies that a read waits for")->check(count);
-  start
-      ->add_option("--conflict", main.conflict,
-                   "Leaderless: of concurrent writes, lww (default) keeps the latest, siblings "
-                   "all, lexical the smallest value; merge combines counters, hashes and sets")
-      ->check(CLI::IsMember({"lww", "siblings", "lexical", "merge"}));
-  start
-      ->add_option("--conditions", main.conditions,
-                   "With --conflict merge: local lets one replica decide conditional writes, "
-                   "transactions and one-key scripts. Never use it for locks")
-      ->check(CLI::IsMember({"local", "refused"}));
-  start->add_option("--durability", main.durability,
-                    "Leaderless: fsync before an acknowledgement, or interval:100ms (default)");
-}
-
-void add_links(CLI::App* start, StartOptions& options) {
-  auto* links = start->add_option("--links", options.links,
-                                  "A delay file: a list of servers, or a matrix of delays "
-                                  "(docs/getting-started/course-systems.md)");
-  links->excludes("--nodes")->excludes("--base-port");
-  add_delay_unit(start, options.links_unit)->needs(links);
-}
 
 void add_data(CLI::App* verb, ClusterFlags& flags) {
   verb->add_option("--data", flags.data, "The cluster's directory")->capture_default_str();
@@ -122,8 +77,10 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
                         kind.serves, kind.usual))
         ->check(CLI::Range(0u, 65535u));
   }
-  add_main(start, options.main);
-  add_links(start, options);
+  add_main_flags(start, options.main);
+  add_links_flags(start, options.links, options.links_unit)
+      ->excludes("--nodes")
+      ->excludes("--base-port");
   start->callback([flags, &exit_code] {
     flags->start.data = flags->data;
     if (auto& main = flags->start.main; main.level == "session") {

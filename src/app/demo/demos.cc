@@ -71,8 +71,8 @@ Demo vector_clock_demo() {
       .summary = "Concurrent writes, their vector clocks, and the resolution of the conflict",
       .introduction =
           "Any node accepts a write. A key's vector clock says which writes a replica has seen: "
-          "n2:3 stands for those of node 2 up to its number 3. Of concurrent values, this cluster "
-          "keeps the smaller string.",
+          "n2:3 stands for those of node 2 up to its number 3. A node's start takes the number 1, "
+          "so its first write has 2. Of concurrent values, this cluster keeps the smaller string.",
       .nodes = 4,
       .conflict = "lexical",
       .steps = {{"Node 1 writes k, and then node 2 does. Both wait for all replicas.", 1,

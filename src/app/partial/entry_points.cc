@@ -33,7 +33,7 @@ Result<std::unique_ptr<ShellRecorder>> open_shell_recorder(const std::string& /*
 
 Result<ClusterLinks> ClusterLinks::read(const std::string& /*path*/,
                                         std::optional<Duration> /*unit*/) {
-  restart_as_complete_program("kvorum cluster start --links");
+  restart_as_complete_program("--links");
 }
 
 }  // namespace kvorum::app

@@ -1,4 +1,4 @@
-// Reads the delay file of `kvorum cluster start --links`, with the parser of scenarios.
+// Reads the delay file of --links, with the parser of scenarios.
 #include <fmt/format.h>
 
 #include <chrono>

@@ -81,10 +81,7 @@ void read_flag_variables(const std::vector<CLI::Option*>& options, Environment& 
   }
 }
 
-void apply_flag_variables(CLI::App& command, Environment& environment) {
-  const auto options = command.get_options([&command](CLI::Option* option) {
-    return option != command.get_help_ptr() && !option->get_group().empty();
-  });
+void apply_flag_variables(const std::vector<CLI::Option*>& options, Environment& environment) {
   auto known = setting_variables();
   std::set<std::string> also_keys;
   for (const auto* option : options) {
@@ -107,13 +104,16 @@ void apply_flag_variables(CLI::App& command, Environment& environment) {
 }  // namespace
 
 // CLI11's envname() cannot name the variable in an error, and version 2.4 ignores invalid values.
-// The callback of a last, hidden option runs after the command line is read, and before CLI11
+// The callback of a later, hidden option runs after the command line is read, and before CLI11
 // checks which options are required.
 void add_flag_variables(CLI::App* command, Environment& environment) {
+  const auto options = command->get_options([command](CLI::Option* option) {
+    return option != command->get_help_ptr() && !option->get_group().empty();
+  });
   auto* hook = command->add_option_function<std::string>(
-      "--read-environment", [command, &environment](const std::string&) {
+      "--read-environment", [command, options, &environment](const std::string&) {
         if (command->get_help_ptr()->count() == 0) {
-          apply_flag_variables(*command, environment);
+          apply_flag_variables(options, environment);
         }
       });
   hook->group("")->default_str("on");

@@ -352,6 +352,9 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!node) {
     return tl::unexpected(std::move(node.error()));
   }
+  if (flags.links_start) {
+    flags.links_start->set_delays(**node);
+  }
   reporter.reset();
   ports.release();
   if (auto listening = (*server)->listen(); !listening) {
@@ -441,6 +444,7 @@ int exit_code_of_failed_start(const Error& error) {
 
 int run_server(ServerFlags flags, Joiner* joiner) {
   auto config = flags.peer_start    ? flags.peer_start->config
+                : flags.links_start ? flags.links_start->config
                 : joiner != nullptr ? joiner->load_settings(flags.config)
                                     : load_config(flags.config, flags.environment);
   if (!config) {
@@ -560,6 +564,9 @@ int start_server(const ServerFlags& flags) {
         return complain(kBadInput, fmt::format("--{} requires --join or --peers", name));
       }
     }
+    if (flags.links_start) {
+      return run_server(flags, nullptr);
+    }
     if (flags.node == 0 && flags.config.empty()) {
       return complain(kBadInput,
                       "name the cluster with --peers LIST, --join HOST:PORT, or --config FILE and "
@@ -582,6 +589,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   auto* server = app.add_subcommand("server", "Run one node");
   add_server_flags(server, *flags);
   server->callback([flags, &exit_code] {
+    complete_server_flags(*flags);
     exit_code = start_server(*flags);
     QueuedLog::drain();
   });

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "app/common/address_flags.h"
+#include "app/common/config/bootstrap_flags.h"
 #include "app/common/unit_flags.h"
 #include "app/server/cpu_share.h"
 #include "app/server/flag_variables.h"
@@ -88,11 +89,14 @@ void add_peer_flags(CLI::App* server, PeerFlags& flags) {
 }  // namespace
 
 void add_server_flags(CLI::App* server, ServerFlags& flags) {
-  server->add_option("--node", flags.node, "The node's id in the configuration");
+  server->add_option("--node", flags.node, "The node's id in the configuration or the delay file");
   server->add_option("--config", flags.config,
                      "cluster.toml; docs/cluster.example.toml explains it");
-  server->add_option("--data", flags.data, "The data directory; created if it does not exist")
-      ->required();
+  auto* data = server
+                   ->add_option("--data", flags.data,
+                                "The data directory; created if it does not exist. With --links, "
+                                "the default is ./serverID")
+                   ->required();
   auto* init = server->add_flag("--init", flags.init,
                                 "Bootstrap a new cluster if the data directories of all nodes are "
                                 "empty; otherwise no effect");
@@ -102,6 +106,9 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       ->needs(init);
   add_join_flags(server, flags.join);
   add_peer_flags(server, flags.peers);
+  add_links_flags(server, flags.links, flags.links_unit)
+      ->excludes("--config", "--join", "--peers")
+      ->each([data](const std::string&) { data->required(false); });
   server
       ->add_option(
           "--zone", flags.zone,
@@ -139,6 +146,27 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       "Each flag, and each key of cluster.toml, is also an environment variable: KVORUM_DATA, "
       "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");
   add_flag_variables(server, flags.environment);
+  add_main_flags(server, flags.main);  // their variables are those of the keys
+}
+
+void complete_server_flags(ServerFlags& flags) {
+  if (flags.main.level == "session") {
+    throw CLI::ValidationError(
+        "--level session is a policy of the running cluster: use --level eventual, and then "
+        "KV.KEYSPACE ALTER main level=session");
+  }
+  override_main_settings(flags.main, flags.environment);
+  if (!flags.links.empty()) {
+    auto start =
+        prepare_links_start(flags.links, flags.links_unit, NodeId(flags.node), flags.environment);
+    if (!start) {
+      throw CLI::ValidationError(start.error().detail);
+    }
+    flags.links_start = std::move(*start);
+    flags.data = flags.data.empty() ? fmt::format("server{}", flags.node) : flags.data;
+    flags.init = true;
+    flags.faults = true;  // the delays are fault rules
+  }
 }
 
 }  // namespace kvorum::app

@@ -11,6 +11,7 @@
 #include "app/common/config/environment.h"
 #include "app/server/announce.h"
 #include "app/server/joiner.h"
+#include "app/server/links_start.h"
 #include "app/server/peer_start.h"
 
 namespace kvorum::app {
@@ -41,6 +42,10 @@ struct ServerFlags {
   bool verbose = false;
   bool preview = false;
   std::string trace;
+  MainWords main;
+  std::string links;  // a delay file, which takes the place of `config`
+  std::optional<Duration> links_unit;
+  std::optional<LinksStart> links_start;  // what --links has led to
   JoinFlags join;
   PeerFlags peers;
   std::optional<PeerStart> peer_start;  // what --peers has led to
@@ -50,5 +55,7 @@ struct ServerFlags {
 };
 
 void add_server_flags(CLI::App* server, ServerFlags& flags);
+// After parsing: fills in what follows from other flags. Throws CLI11's usage errors.
+void complete_server_flags(ServerFlags& flags);
 
 }  // namespace kvorum::app

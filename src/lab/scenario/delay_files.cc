@@ -35,9 +35,11 @@ class ServerList {
     }
     if (!range_ || ports_.empty()) {
       problem_.add("", "must be a line 'min max' and then a line 'id ip port' per server");
-    } else if (ports_.rbegin()->first != ports_.size()) {
-      problem_.add("", "has {} servers, but one has the id {}; ids count from 1", ports_.size(),
-                   ports_.rbegin()->first);
+    } else if (ports_.rbegin()->first != ports_.size() - ports_.count(0)) {
+      problem_.add("", "has {} servers, but one has the id {}; ids count from 0 or 1",
+                   ports_.size(), ports_.rbegin()->first);
+    } else if (ports_.size() > kMostServers) {
+      problem_.add("", "has more than {} servers", kMostServers);
     }
     return problem_.found() ? Result<void>(problem_.error()) : Result<void>();
   }
@@ -68,8 +70,8 @@ class ServerList {
   void server(const std::string& at, const std::vector<std::string>& words) {
     const auto id = parse_number<std::uint32_t>(words[0]);
     const auto port = words.size() == 3 ? parse_port(words[2]) : std::nullopt;
-    if (!id || *id < 1 || *id > kMostServers || !port) {
-      return problem_.add(at, "must be a server's 'id ip port', the id from 1 to {}", kMostServers);
+    if (!id || *id > kMostServers || !port) {
+      return problem_.add(at, "must be a server's 'id ip port', the id from 0 to {}", kMostServers);
     }
     if (!ports_.emplace(*id, *port).second) {
       problem_.add(at, "two servers have the id {}", *id);

@@ -38,6 +38,14 @@ TEST(ServerList, SetsNodesPortsAndTheDelaysOfAllLinks) {
   EXPECT_EQ(scenario.delays[0].delay.most, 70ms);
 }
 
+TEST(ServerList, IdsMayCountFromZero) {
+  Scenario scenario;
+  ASSERT_TRUE(read_delay_file("1 2\n1 h 7002\n0 h 7001\n", std::nullopt, scenario));
+  EXPECT_THAT(scenario.ports, ElementsAre(7001, 7002));
+  EXPECT_EQ(list_error("1 2\n0 h 7001\n2 h 7003\n"),
+            "the file: has 2 servers, but one has the id 2; ids count from 0 or 1");
+}
+
 TEST(ServerList, ErrorsNameTheLine) {
   constexpr const char* kShape =
       "the file: must be a line 'min max' and then a line 'id ip port' per server";
@@ -48,14 +56,14 @@ TEST(ServerList, ErrorsNameTheLine) {
   EXPECT_EQ(list_error("1 nan\n"),
             "line 1: must be the minimum and the maximum delay, up to a day");
   EXPECT_EQ(list_error("2 1\n"), "line 1: the minimum exceeds the maximum");
-  constexpr const char* kServer = "line 3: must be a server's 'id ip port', the id from 1 to 99";
+  constexpr const char* kServer = "line 3: must be a server's 'id ip port', the id from 0 to 99";
   EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h\n"), kServer);
   EXPECT_EQ(list_error("1 2\n1 h 7001\n100 h 7002\n"), kServer);
   EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h 70000\n"), kServer);
   EXPECT_EQ(list_error("1 2\n1 h 7001\n1 h 7002\n"), "line 3: two servers have the id 1");
   EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h 7001\n"), "line 3: port 7001 is also used by server 1");
   EXPECT_EQ(list_error("1 2\n1 h 7001\n3 h 7003\n"),
-            "the file: has 2 servers, but one has the id 3; ids count from 1");
+            "the file: has 2 servers, but one has the id 3; ids count from 0 or 1");
 }
 
 TEST(ServerList, MustHoldEachNodeOfAScenario) {

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 from harness import ClusterTest, free_base_port, run
-from page_runner import ROOT, PageRunner, cluster_ports, page
+from page_runner import ROOT, PageRunner, cluster_ports, page, steps
 
 UNUSED_PORT = 3000  # above that of Redis clients; the harness keeps it free
 
@@ -58,6 +58,13 @@ class TrialClusters(unittest.TestCase):
 
 
 class CourseFormats(unittest.TestCase):
+    def test_each_command_beside_an_original_one_is_a_step_of_the_page(self):
+        text = page("getting-started/course-systems.md")
+        commands = re.findall(r"\| `(kvorum [^`]+)`", text.partition("\n## ")[0])
+        self.assertGreater(len(commands), 9)
+        for command in commands:
+            self.assertTrue(any(step.startswith(command) for step, _ in steps(text)), command)
+
     def test_every_command_in_reading_order(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
         visualizer = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
@@ -68,7 +75,7 @@ class CourseFormats(unittest.TestCase):
         base = free_base_port(4)  # the page runs one cluster at a time
         reader = self.enterContext(PageRunner(folder, base, {
             **cluster_ports(3000, base, 4), **cluster_ports(7001, base),
-            **cluster_ports(7401, base), "/tmp/course": os.path.join(folder, "course"),
+            **cluster_ports(7401, base, 4), "/tmp/course": os.path.join(folder, "course"),
             "1234": str(visualizer.getsockname()[1])}))
         for path in pathlib.Path(samples).iterdir():
             path.write_text(reader.replaced(path.read_text()))

@@ -1,13 +1,16 @@
-"""`kvorum cluster start --links`: the topology files of `kvorum run` on a running cluster."""
+"""--links of `kvorum cluster start` and `kvorum server`: the topology files of `kvorum run`."""
 # Test group: processes
 
 import json
 import os
+import pathlib
+import re
 import shutil
+import subprocess
 import tempfile
 import unittest
 
-from harness import Connection, free_base_port, run, wait_for
+from harness import BINARY, Connection, free_base_port, run, wait_for
 
 
 class Links(unittest.TestCase):
@@ -88,6 +91,84 @@ class Links(unittest.TestCase):
             with self.subTest(text=text):
                 self.assertEqual(self.start(text, *flags).returncode, 2)
                 self.assertFalse(os.path.exists(self.data))
+
+
+class Servers(unittest.TestCase):
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.base = free_base_port(2)
+        (self.dir / "links").write_text(f"2 4\n0 h {self.base + 1}\n1 h {self.base}\n")
+
+    def start(self, node, *flags):
+        with open(self.dir / f"{node}.log", "w") as log:
+            server = subprocess.Popen(
+                [os.path.abspath(BINARY), "server", "--links", "links", "--unit", "ms", "--node",
+                 str(node), "--verbose", *flags], cwd=self.dir, stdout=log, stderr=log,
+                env={**os.environ, "KVORUM_W": "1"})
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        return server
+
+    def connect(self):
+        run("ready", "-p", self.base + 1, "--wait", "60s")
+        return self.enterContext(Connection(self.base + 1))
+
+    def dump(self, connection, last):
+        connection.ask("KV.DUMP")
+        log = self.dir / "1.log"
+        wait_for(lambda: f"dump      {last}" in log.read_text(), "the dump")
+        return [line.partition(" dump      ")[2].partition("  ")[0]
+                for line in log.read_text().rpartition("KV.DUMP: ok")[2].splitlines()
+                if " dump      " in line]
+
+    def test_the_file_and_the_flags_describe_the_cluster(self):
+        flags = ("--level", "eventual", "-N", "2", "-W", "2", "-R", "1", "--conflict", "lexical")
+        first, _ = (self.start(node, *flags) for node in (1, 2))
+        connection = self.connect()
+        self.assertRegex(str(connection.ask("KV.FAULT", "STATUS")), "delay 1 2 3ms jitter 1ms")
+        self.assertRegex(str(connection.ask("KV.KEYSPACE", "DESCRIBE", "main")),
+                         "'n', 2, 'w', 2, 'r', 1, 'conflict', 'lexical'")
+        self.assertEqual(self.dump(connection, "(no keys)"), ["(no keys)"])
+        for key in "ba":
+            connection.ask("SET", key, key.upper())
+        self.assertEqual(self.dump(connection, "b"), ["a = A", "b = B"])
+        self.assertRegex(run("cli", "-p", self.base, "--table", "dump").stdout, r'"b" +n1:2 ')
+        first.terminate()
+        first.wait()
+        self.assertEqual(self.start(1, "--level", "linearizable").wait(60), 1)
+        self.assertIn("create a new cluster", (self.dir / "1.log").read_text())
+
+    def test_the_dump_of_an_ordered_keyspace_has_a_limit(self):
+        for node in (1, 2):
+            self.start(node, "--level", "linearizability", "-W", "2", "-R", "2")
+        connection = self.connect()
+        connection.ask("HSET", "h", "f", "v")
+        connection.ask("SET", "s", "v")
+        self.assertRegex(str(self.dump(connection, "s")), r"'h = \(\d+ bytes\)', 's = v'")
+        connection.ask("MSET", *(word for i in range(1000) for word in (f"k{i}", i)))
+        self.assertEqual(len(self.dump(connection, "(more keys)")), 1001)
+
+    def test_servers_with_different_levels_form_no_cluster(self):
+        self.start(1, "--level", "eventual")
+        second = self.start(2, "--level", "quorum")
+        wait_for(lambda: re.search("warn.* cluster", (self.dir / "1.log").read_text()), "a warning")
+        self.assertNotEqual(run("ready", "-p", self.base, check=False).returncode, 0)
+        second.terminate()
+        second.wait()
+        shutil.rmtree(self.dir / "server2")
+        self.start(2, "--level", "eventual")
+        self.connect()
+
+    def test_bad_flags_get_one_error(self):
+        for flags, error in (((), "--links needs --node, from 1 to 2"),
+                             (("--node", 3), "--links needs --node, from 1 to 2"),
+                             (("--node", 1, "--level", "one", "-W", 3), "--level: "),
+                             (("--node", 1, "--level", "session"), "ALTER main level=session"),
+                             (("--node", 1, "--config", "x"), "excludes")):
+            done = run("server", "--links", "links", *flags, cwd=self.dir, check=False)
+            self.assertEqual((done.returncode, done.stderr.count("\n")), (2, 1), done.stderr)
+            self.assertIn(error, done.stderr)
+        self.assertEqual(os.listdir(self.dir), ["links"])
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -128,10 +129,15 @@ std::optional<std::string> Environment::find(std::string_view setting) const {
 std::optional<std::string> Environment::source(const std::string& setting) const {
   for (const auto& name : {variable_name(setting), variable_name(setting + "_file")}) {
     if (values_.contains(name)) {
-      return name;
+      return flags_.contains(name) ? flags_.at(name) : name;
     }
   }
   return std::nullopt;
+}
+
+void Environment::set_by_flag(std::string_view setting, std::string flag, std::string value) {
+  values_[variable_name(setting)] = std::move(value);
+  flags_[variable_name(setting)] = std::move(flag);
 }
 
 Result<void> Environment::check_one_form(const std::string& setting) const {

@@ -33,13 +33,15 @@ class Environment {
 
   // Without surrounding white space.
   std::optional<std::string> find(std::string_view setting) const;
-  // The name of the setting's variable, or of its _FILE form, if one of them is set.
+  // The name of the setting's flag, of its variable, or of the _FILE form, if one of them is set.
   std::optional<std::string> source(const std::string& setting) const;
   // The absolute path of a readable file, from either form. Empty if neither is set.
   Result<std::string> path(const std::string& setting) const;
   // The variable's exact value, or the first line of the file in its _FILE form.
   Result<std::string> password(const std::string& setting) const;
 
+  // Replaces the variable's value with that of a flag, which errors then name.
+  void set_by_flag(std::string_view setting, std::string flag, std::string value);
   void erase(std::string_view setting) { values_.erase(variable_name(setting)); }
   std::vector<std::string> names() const;
 
@@ -47,6 +49,7 @@ class Environment {
   Result<void> check_one_form(const std::string& setting) const;
 
   std::map<std::string, std::string> values_;
+  std::map<std::string, std::string> flags_;  // by variable
 };
 
 }  // namespace kvorum::app

@@ -116,6 +116,9 @@ struct FlagLabel {
   std::string_view flags;  // of each option, its last name
 };
 
+constexpr std::string_view kMainFlags =
+    "--partitions --level -N -W -R --conflict --conditions --durability";
+
 constexpr FlagLabel kHelpSections[] = {
     {"kvorum server", "Membership",
      "--init --without --join --host --port --peers --no-bootstrap --zone"},
@@ -123,10 +126,11 @@ constexpr FlagLabel kHelpSections[] = {
     {"kvorum server", "Listeners",
      "--memcached --three-byte --sentinel --redis-cluster --probe-port --bind --bind-peers "
      "--bind-http --announce --unix-socket --http-origin"},
+    {"kvorum server", "The keyspace main", kMainFlags},
+    {"kvorum server", "Link delays", "--links --unit"},
     {"kvorum cluster start", "Clients",
      "--http-origin --requirepass --memcached --three-byte --sentinel --redis-cluster"},
-    {"kvorum cluster start", "The keyspace main",
-     "--partitions --level -N -W -R --conflict --conditions --durability"},
+    {"kvorum cluster start", "The keyspace main", kMainFlags},
     {"kvorum cluster start", "Link delays", "--links --unit"},
     {"kvorum import", "Source", "--follow --source-cacert --source-cert"},
     {"kvorum run", "Link delays", "--links --unit --delay"},

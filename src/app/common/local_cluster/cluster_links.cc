@@ -77,6 +77,21 @@ Result<void> ClusterLinks::check_fits(const ClusterConfig& config,
   return {};
 }
 
+std::vector<std::string> rules_from(NodeId node, const std::string& rules,
+                                    const ClusterConfig& config) {
+  std::vector<std::string> own;
+  std::istringstream lines(rules);
+  for (std::string line; std::getline(lines, line);) {
+    const auto is_link_to = [&](const NodeConfig& other) {
+      return line.starts_with(fmt::format("delay {} {} ", node.value(), other.id.value()));
+    };
+    if (std::ranges::any_of(config.nodes, is_link_to)) {
+      own.push_back(line);
+    }
+  }
+  return own;
+}
+
 std::filesystem::path delays_path(const ClusterDir& dir) {
   return std::filesystem::path(dir.config_path()).replace_filename("delays.txt");
 }
@@ -100,14 +115,7 @@ Result<void> apply_delays(const ClusterDir& dir, const ClusterConfig& config,
   if (!rules) {
     return tl::unexpected(rules.error());
   }
-  std::istringstream lines(*rules);
-  for (std::string line; std::getline(lines, line);) {
-    const auto is_link_to = [&](const NodeConfig& other) {
-      return line.starts_with(fmt::format("delay {} {} ", node.id.value(), other.id.value()));
-    };
-    if (std::ranges::none_of(config.nodes, is_link_to)) {
-      continue;
-    }
+  for (const auto& line : rules_from(node.id, *rules, config)) {
     std::istringstream stream("KV.FAULT " + line);
     const std::vector<std::string> words(std::istream_iterator<std::string>(stream), {});
     if (const auto reply = ask_node(node, {words.begin(), words.end()}); !reply) {

@@ -1,5 +1,5 @@
-// `kvorum cluster start --links FILE`: node count, client ports and link delays from the topology
-// files that `kvorum run` reads.
+// --links of `kvorum cluster start` and `kvorum server`: node count, client ports and link delays
+// from the topology files that `kvorum run` reads.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +33,10 @@ class ClusterLinks {
   std::int64_t heartbeat_ms_ = 0;
   std::int64_t request_timeout_ms_ = 0;
 };
+
+// The lines of `rules` for the links from this node to the others of the cluster.
+std::vector<std::string> rules_from(NodeId node, const std::string& rules,
+                                    const ClusterConfig& config);
 
 // A node forgets its fault rules when it stops, so the cluster's directory keeps them for
 // `cluster restart` and later starts.

@@ -80,6 +80,11 @@ std::string compare_clock(const dynamo::Context& own, std::span<const ReplicaClo
 
 }  // namespace
 
+std::string short_version(ByteView version) {
+  const auto dot = parse_dot(version);
+  return dot ? trace::version_text(*dot) : std::string(version);
+}
+
 dynamo::Context parse_vector_clock(const wire::Reply& versions) {
   dynamo::Context clock;
   for (const auto& version : versions.elements) {

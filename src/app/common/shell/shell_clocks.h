@@ -15,4 +15,7 @@ dynamo::Context parse_vector_clock(const wire::Reply& versions);
 // others. Empty if no replica has one. No line break at the end.
 std::string format_clock_table(const wire::Reply& search);
 
+// A leaderless version as the log shows it, "n2:7". Other text stays as it is.
+std::string short_version(ByteView version);
+
 }  // namespace kvorum::app

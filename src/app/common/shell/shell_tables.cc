@@ -27,7 +27,7 @@ class RecordTable {
       return;
     }
     const bool deleted = record.size() > 3 && record[3].text == "deleted";
-    lines_.push_back({name, label(record[1]), expiry(record[2].integer),
+    lines_.push_back({name, short_version(label(record[1])), expiry(record[2].integer),
                       deleted ? "(deleted)" : value(record[0])});
   }
 

@@ -1,0 +1,70 @@
+#include "app/server/links_start.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <utility>
+
+#include "app/common/local_cluster/cluster_links.h"
+#include "app/server/peer_plan.h"
+#include "net/loop.h"
+#include "node/node.h"
+
+namespace kvorum::app {
+namespace {
+
+// Only what the file determines, and a placeholder for the cluster id.
+std::string delay_file_settings(const ClusterConfig& config) {
+  auto text = fmt::format(
+      "cluster = \"1\"\ndatabases = {}\nelection_timeout_ms = {}\nheartbeat_ms = {}\n"
+      "request_timeout_ms = {}\n",
+      config.databases, config.election_timeout_ms, config.heartbeat_ms, config.request_timeout_ms);
+  for (const auto& node : config.nodes) {
+    text += format_node(node);
+  }
+  return text;
+}
+
+// As with --peers, only servers with the same settings get the same id, and so form a cluster. A
+// data directory keeps the one that it has.
+void choose_cluster_id(ClusterConfig& config) {
+  PeerList peers;
+  for (const auto& node : config.nodes) {
+    peers.push_back({node.host, node.resp_port});
+  }
+  config.cluster = derive_cluster_id(peers, bootstrap_settings(config));
+  config.cluster_is_automatic = true;
+}
+
+}  // namespace
+
+void LinksStart::set_delays(node::Node& node) const {
+  for (const auto& rule : delays) {
+    if (const auto done = node.fault(rule, net::Loop::now()); !done) {  // the peer was removed
+      spdlog::warn("--links: '{}' is not in force: {}", rule, done.error().detail);
+    }
+  }
+}
+
+Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Duration> unit,
+                                       NodeId self, const Environment& environment) {
+  const auto links = ClusterLinks::read(path, unit);
+  auto config = links.and_then([](const ClusterLinks& file) { return file.new_config({}); })
+                    .and_then([&](const ClusterConfig& described) {
+                      return parse_config(delay_file_settings(described), path, environment);
+                    });
+  if (!config) {
+    return tl::unexpected(std::move(config.error()));
+  }
+  if (config->find(self) == nullptr) {
+    return fail(ErrorCode::kConfig, "--links needs --node, from 1 to {} for the servers of {}",
+                config->nodes.size(), path);
+  }
+  if (!environment.find("cluster")) {
+    choose_cluster_id(*config);
+  }
+  auto delays = rules_from(self, links->rules(), *config);
+  return LinksStart{std::move(*config), std::move(delays)};
+}
+
+}  // namespace kvorum::app
