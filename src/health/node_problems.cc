@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/address.h"
 #include "health/catch_ups.h"
 #include "health/phrases.h"
 #include "health/problems.h"
@@ -138,6 +139,19 @@ class NodeProblemFinder {
     });
   }
 
+  // `kvorum cluster start` refuses to run while any node of its cluster does.
+  void mention_local_restart(Problem& problem) const {
+    const auto is_local = [](const NodeFacts& node) {
+      return is_loopback_host(split_host_port(node.address).host);
+    };
+    if (std::ranges::all_of(facts_.nodes, is_local)) {
+      append_sentence(
+          problem.remedy,
+          fmt::format("In a local cluster, `kvorum cluster restart {0}` starts node {0}.",
+                      problem.nodes.front().value()));
+    }
+  }
+
   // A rule is stored at one end of its link, so it is unknown if that node's reports are lost.
   // The last report of a node that is down may be older than the rule.
   void mention_unknown_faults(Problem& problem) const {
@@ -235,6 +249,7 @@ class NodeProblemFinder {
           "recover`.",
           name_nodes(down));
     }
+    mention_local_restart(problem);
     mention_unknown_faults(problem);
     add_with_effect(std::move(problem), down);
   }
