@@ -41,8 +41,11 @@ class ConsoleTest(unittest.TestCase):
                                       options=options)
         cls.addClassCleanup(cls.driver.quit)
 
+    def start_cluster(self):
+        return Cluster(*self.cluster_arguments)
+
     def setUp(self):
-        self.cluster = Cluster(*self.cluster_arguments)
+        self.cluster = self.start_cluster()
         self.addCleanup(self.cluster.destroy)
         self.addCleanup(self.driver.get, "about:blank")
         self.driver.get_log("browser")
@@ -124,12 +127,20 @@ class ConsoleTest(unittest.TestCase):
         self.click(button)
         self.expect("#receipts li:first-child .badge", outcome)
 
-    def answer(self, button, question, accept):
-        """Presses a button that must ask first."""
-        self.click(button)
+    def reply(self, question, accept):
         dialog = wait_for(lambda: alert_is_present()(self.driver), "a question")
         self.assertRegex(dialog.text, question)
         dialog.accept() if accept else dialog.dismiss()
+
+    def visible(self, selector):
+        return self.driver.execute_script(
+            "return [...document.querySelectorAll(arguments[0])]"
+            ".filter((one) => one.checkVisibility()).map((one) => one.textContent)", selector)
+
+    def answer(self, button, question, accept):
+        """Presses a button that must ask first."""
+        self.click(button)
+        self.reply(question, accept)
         self.expect("#receipts li:first-child .badge", "OK" if accept else "cancelled")
 
     def fault(self, link, button):

@@ -93,6 +93,7 @@ function entry(row) {
       html("p", "If these keys are a cache: ", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
         "data-level": row.suggested_level,
+        "data-needs": row.prefix ? "set-prefix" : "alter-keyspace",
       }, "Use this")),
       html("p", html("strong", "Risk:"), ` ${row.risk}.`),
       html("p.hint", `Stale reads: ${row.stale}. Evidence: ${row.evidence}.`)],

@@ -2,6 +2,7 @@
 
 const STATUS_TIMEOUT_MS = 3000;
 const REQUEST_TIMEOUT_MS = 30000;
+const ABSENCES = ["node-down", "zone-down", "majority-lost"];  // kinds of problems
 
 /** @type {?string} */
 let authorization = null;
@@ -60,6 +61,11 @@ export function errorOf({ status, text }) {
   }
 }
 
+// The error of a request that failed or got no response.
+/** @type {(outcome: ApiResponse | ApiError) => ?ApiError} */
+export const failureOf = (outcome) =>
+  (outcome instanceof ApiError ? outcome : outcome.status >= 400 ? errorOf(outcome) : null);
+
 /** @type {(base: string, path: string, options?: ApiOptions) => Promise<any>} */
 export async function call(base, path, options) {
   const response = await send(base, path, options);
@@ -116,7 +122,11 @@ export function directNodes(cluster) {
 }
 
 /** @type {(base: string) => Promise<Cluster>} */
-const fetchCluster = (base) => call(base, "v1/cluster", { timeoutMs: STATUS_TIMEOUT_MS });
+async function fetchCluster(base) {
+  const cluster = await call(base, "v1/cluster", { timeoutMs: STATUS_TIMEOUT_MS });
+  const health = await call(base, "v1/health", { timeoutMs: STATUS_TIMEOUT_MS });
+  return { ...cluster, home: cluster.status.node.node, health };
+}
 
 // Replaces what `cluster` says about a node with that node's own view.
 /** @type {(cluster: Record<string, any>, id: number, theirs: Record<string, any>) => void} */
@@ -129,6 +139,27 @@ function adopt(cluster, id, theirs) {
   }
 }
 
+// A node takes an isolated node for dead, because the fault is stored at the isolated one.
+/** @type {(health: Health, theirs: Health) => void} */
+function adoptHealth(health, theirs) {
+  const node = health.nodes.find(({ id }) => id === theirs.node);
+  const fault = theirs.problems.find(({ kind, severity }) =>
+    kind === "fault" && severity !== "notice");
+  if (node?.state !== "down" || !fault) {
+    return;
+  }
+  node.state = "unreachable";
+  /** @type {(id: number) => boolean} */
+  const isDown = (id) => health.nodes.some((one) => one.id === id && one.state === "down");
+  health.problems = health.problems.flatMap((problem) => {
+    if (!ABSENCES.includes(problem.kind) || !problem.nodes.includes(node.id)) {
+      return problem;
+    }
+    const explained = { ...fault, severity: problem.severity, effect: problem.effect };
+    return problem.nodes.some(isDown) ? [{ ...explained, effect: "" }, problem] : explained;
+  });
+}
+
 // Fails if the node is down or rejects the credentials. It needs no permission.
 /** @type {() => Promise<unknown>} */
 export const checkLogin = () => call("", "healthz", { timeoutMs: STATUS_TIMEOUT_MS });
@@ -137,15 +168,16 @@ export const checkLogin = () => call("", "healthz", { timeoutMs: STATUS_TIMEOUT_
 /** @type {() => Promise<Cluster>} */
 export async function loadCluster() {
   const cluster = await fetchCluster("");
-  cluster.home = cluster.status.node.node;
-  cluster.health = await call("", "v1/health", { timeoutMs: STATUS_TIMEOUT_MS });
   const direct = directNodes(cluster);
-  const silent = cluster.nodes.filter(({ id, reporting }) => !reporting && direct.has(id));
-  await Promise.all(silent.map(async ({ id }) => {
-    const theirs = await fetchCluster(direct.get(id)).catch(/** @returns {null} */ () => null);
-    if (theirs?.cluster === cluster.cluster && theirs.status.node.node === id) {
-      adopt(cluster, id, theirs);
+  const silent = cluster.nodes.filter(({ id, reporting }) => direct.has(id) &&
+    (!reporting || cluster.health.nodes.some((one) => one.id === id && one.state === "down")));
+  const views = await Promise.all(silent.map(({ id }) =>
+    fetchCluster(direct.get(id)).catch(/** @returns {null} */ () => null)));
+  views.forEach((theirs, i) => {
+    if (theirs?.cluster === cluster.cluster && theirs.home === silent[i].id) {
+      adopt(cluster, theirs.home, theirs);
+      adoptHealth(cluster.health, theirs.health);
     }
-  }));
+  });
   return cluster;
 }

@@ -137,12 +137,13 @@ export function size(bytes) {
   return `${Number(scaled.toFixed(scaled < 10 ? 1 : 0))}\u00a0${units[power]}`;
 }
 
-// Calls `handle` with the data attributes of each button that is pressed inside the element.
+// Calls `handle` with the data attributes of each button that is pressed inside the element. A
+// double click counts once, because the first click may put another button under the pointer.
 /** @type {(id: string, handle: (data: DOMStringMap) => void) => void} */
 export function onButton(id, handle) {
-  byId(id).addEventListener("click", ({ target }) => {
+  byId(id).addEventListener("click", ({ target, detail: clicks }) => {
     const button = /** @type {Element} */ (target).closest("button");
-    if (button) {
+    if (button && clicks < 2) {
       handle(button.dataset);
     }
   });

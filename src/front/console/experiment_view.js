@@ -6,7 +6,8 @@ import { byId, html, onButton, render, sentence } from "./dom.js";
 import { EXPERIMENTS } from "./experiments.js";
 import { requestInInspector, showKey } from "./key_view.js";
 import { namedFirst } from "./keyspace_field.js";
-import { sendFault } from "./link_map.js";
+import { isIsolated, sendFault } from "./link_map.js";
+import { may, mayUse } from "./permissions.js";
 import { areConcurrent } from "./vector_view.js";
 
 /** @import { Bench, Step } from "./experiments.js" */
@@ -16,6 +17,7 @@ import { areConcurrent } from "./vector_view.js";
  * @property {Bench} bench
  * @property {Step[]} steps
  * @property {string[]} results  of the steps that have succeeded
+ * @property {boolean} [isInterrupted]  its faults have ended early
  */
 
 const MIN_REPLICAS = 3;
@@ -30,6 +32,10 @@ let cluster = null;
 let run = null;
 let isBusy = false;
 let problem = "";
+/** @type {?string} */
+let unstartable = null;  // the experiment of which `problem` says that it cannot start
+
+class Interruption extends Error {}
 
 // Why no experiment can start now, or "".
 function obstacle() {
@@ -38,6 +44,9 @@ function obstacle() {
   }
   if (!cluster.fault_injection) {
     return "The experiments need nodes that run with `--faults`.";
+  }
+  if (!["faults", "inspect", "read", "write"].every(may)) {
+    return "The experiments need the permissions to inspect, read, write and inject faults.";
   }
   if (directNodes(cluster).size === 0) {
     return "The experiments need direct access to the other nodes, without a proxy or tunnel.";
@@ -60,6 +69,12 @@ async function prepareBench(keyspace, key) {
   const isolated = new Set();
   /** @type {Promise<unknown>} */
   let cutting = Promise.resolve();  // a sign-out may reconnect in the middle of a step
+  // A step would explain its result by an isolation that no longer exists.
+  const checkIsolation = () => Promise.all([...isolated].map(async (node) => {
+    if (!isIsolated(await call(bases.get(node), "v1/cluster"), node)) {
+      throw new Interruption(`the links of node ${node} were healed too early`);
+    }
+  }));
   return {
     nodes: replicas.map(({ node }) => node).sort((a, b) => a - b),
     isolate: async (...nodes) => {
@@ -74,10 +89,12 @@ async function prepareBench(keyspace, key) {
         isolated.delete(node);
       }
     },
-    read: (node, level) => requestInInspector("GET", { keyspace, key, node, level, value: "" }, {}),
-    write: (node, level, value) =>
-      requestInInspector("PUT", { keyspace, key, node, level, value }, { ttl_ms: KEY_TTL_MS }),
+    read: (node, level) => checkIsolation().then(() =>
+      requestInInspector("GET", { keyspace, key, node, level, value: "" }, {})),
+    write: (node, level, value) => checkIsolation().then(() =>
+      requestInInspector("PUT", { keyspace, key, node, level, value }, { ttl_ms: KEY_TTL_MS })),
     areConcurrent: async (...nodes) => {
+      await checkIsolation();
       const [a, b] = await Promise.all(nodes.map(async (id) =>
         (await replicasAt(id)).find(({ node }) => node === id)));
       return areConcurrent(a, b);
@@ -93,18 +110,35 @@ async function prepareBench(keyspace, key) {
   };
 }
 
-/** @type {(name: string) => Promise<void>} */
-async function start(name) {
-  const { fits, needs, steps } = EXPERIMENTS[name];
-  const keyspace = namedFirst(cluster.keyspaces).find(fits);
+// It changes nothing, and throws if the experiment cannot start.
+/** @type {(name: string) => Promise<{keyspace: string, key: string, bench: Bench}>} */
+async function prepare(name) {
+  const { fits, needs } = EXPERIMENTS[name];
+  const keyspace = namedFirst(cluster.keyspaces).find((one) => fits(one) && mayUse(one.name));
   if (!keyspace) {
     throw new Error(`it needs ${needs}`);
   }
   // A new key, so that nobody's data is replaced.
   const key = `experiment:${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
-  const bench = await prepareBench(keyspace.name, key);
-  showKey(keyspace.name, key);
-  run = { name, bench, steps: steps(bench), results: [] };
+  return { keyspace: keyspace.name, key, bench: await prepareBench(keyspace.name, key) };
+}
+
+/** @type {(name: string) => Promise<void>} */
+async function start(name) {
+  await stopExperiment();
+  const { keyspace, key, bench } = await prepare(name);
+  showKey(keyspace, key);
+  run = { name, bench, steps: EXPERIMENTS[name].steps(bench), results: [] };
+}
+
+// Withdraws the message that an experiment cannot start, once it can.
+async function recheck() {
+  const [name, shown] = [unstartable, problem];
+  unstartable = null;
+  const error = await prepare(name).then(/** @returns {null} */ () => null, (failure) => failure);
+  if (problem === shown) {
+    [unstartable, problem] = error ? [name, shown] : [null, ""];
+  }
 }
 
 /** @type {(current: Run) => Promise<void>} */
@@ -133,14 +167,18 @@ function draw() {
       html("p.outcome", run.results[i]))));
   render(byId("experiment-error"), problem);
   render(byId("experiment-buttons"), run
-    ? [!isComplete && button("next", isBusy ? "Running…" : `Run step ${done + 1}`, true),
-      button("end", isComplete ? "Close" : "Stop and reconnect")]
+    ? [run.isInterrupted ? button(run.name, "Start again", true)
+      : !isComplete && button("next", isBusy ? "Running…" : `Run step ${done + 1}`, true),
+    button("end", isComplete ? "Close" : "Stop and reconnect")]
     : !hindrance && Object.entries(EXPERIMENTS).map(([name, { title }]) => button(name, title)));
 }
 
 /** @type {(latest: Cluster) => void} */
 export function showExperiments(latest) {
   cluster = latest;
+  if (unstartable) {
+    recheck();
+  }
   draw();
 }
 
@@ -149,13 +187,17 @@ export function bindExperiments() {
     if (isBusy) {
       return;
     }
-    [isBusy, problem] = [true, ""];
+    [isBusy, problem, unstartable] = [true, "", null];
     draw();
     try {
       await (action === "next" ? advance(run) : action === "end" ? stopExperiment()
         : start(action));
     } catch (error) {
       problem = `${FAILURES[action] ?? "The experiment cannot start"}: ${error.message}.`;
+      unstartable = run || error.status === 403 ? null : action;
+      if (run && error instanceof Interruption) {
+        run.isInterrupted = true;
+      }
     }
     isBusy = false;
     draw();

@@ -1,6 +1,6 @@
 // The key inspector: a key on each of its replicas, and requests with their receipts.
 
-import { call, describeError, directNodes, errorOf, send } from "./api.js";
+import { call, describeError, directNodes, failureOf, send } from "./api.js";
 import {
   MAX_SHOWN_BYTES, binaryOf, bytesOf, escaped, formatName, parseName, queryOf, utf8,
 } from "./bytes.js";
@@ -9,7 +9,9 @@ import {
 } from "./dom.js";
 import { approveDelete, approveWrite } from "./key_write.js";
 import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
+import { may } from "./permissions.js";
 import { receiptOf } from "./receipt_view.js";
+import { loadReplicas, noteFaults } from "./replicas.js";
 import { isSignedIn } from "./session.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
@@ -18,20 +20,23 @@ import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
 const REFRESH_MS = 700;
 const CATCH_UP_REFRESHES = 5;  // of a large value, while its replicas differ
-const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
 const SESSION_LEVELS = ["sequential", "session", "causal"];
 /** @type {Record<string, string>} */
 const VERBS = { GET: "Read", PUT: "Write", DELETE: "Delete" };
+/** @type {Record<string, typeof approveWrite>} */
+const APPROVALS = { PUT: approveWrite, DELETE: approveDelete };
 
 const keyFields = fieldsOf("key-form");
 const requestFields = fieldsOf("request-form");
 const sessions = new Map();  // keyspace name to session token
 /** @type {?Cluster} */
 let cluster = null;
-let sawFault = false;  // since then, the other nodes may know of conflicts that this one does not
 /** @type {?object} */
 let watch = null;  // identifies the running refresh loop
+let watched = "";  // the query of the key that the tiles show
+/** @type {Map<string, ?string>} */
+const storedLevels = new Map();  // by the name of a leaderless keyspace; null while it is unknown
 
 const target = () =>
   ({ keyspace: utf8(keyFields.keyspace.value), key: parseName(keyFields.key.value) });
@@ -96,7 +101,8 @@ function elementLines(text) {
 /** @type {(record: KeyRecord) => Content} */
 function valueOf(record) {
   if (record.deleted) {
-    return html("p.absent", "deleted");
+    return html("p.absent",
+      record.expired ? `expired ${new Date(record.deadline_ms).toLocaleString()}` : "deleted");
   }
   const isBinary = "value_base64" in record;
   // The server has escaped the strings of a collection.
@@ -157,32 +163,6 @@ function showReplicas({ replicas, conflicts }) {
       versionOf(loss.version), " lost to ", versionOf(loss.winner), ` on node ${loss.node}`)))]);
 }
 
-/** @type {(query: string) => Promise<Replicas>} */
-async function loadReplicas(query) {
-  const path = `v1/replicas/?${query}`;
-  /** @type {Replicas} */
-  const own = await call("", path);
-  /** @type {[number, Replicas][]} */
-  const views = [[cluster?.home ?? 0, own]];
-  const direct = directNodes(cluster);
-  const replicas = await Promise.all(own.replicas.map(async (replica) => {
-    /** @type {?Replicas} */
-    const theirs = (replica.error || sawFault) && direct.has(replica.node) &&
-      await call(direct.get(replica.node), path, { timeoutMs: DIRECT_TIMEOUT_MS })
-        .catch(/** @returns {null} */ () => null);
-    if (!theirs) {
-      return replica;
-    }
-    views.push([replica.node, theirs]);
-    return theirs.replicas.find(({ node }) => node === replica.node) ?? replica;
-  }));
-  const losses = views.sort(([a], [b]) => b - a)
-    .flatMap(([node, view]) => (view.conflicts ?? []).map((loss) => ({ ...loss, node })));
-  const conflicts = [...new Map(losses.map((loss) =>
-    [JSON.stringify([loss.version, loss.element, loss.element_base64]), loss])).values()];
-  return { replicas, conflicts: conflicts.sort((a, b) => b.written_ms - a.written_ms) };
-}
-
 /** @type {(note?: Content) => void} */
 function clearReplicas(note) {
   ["agreement", "replicas", "vectors", "entries", "conflicts"].forEach((id) => render(byId(id)));
@@ -190,10 +170,10 @@ function clearReplicas(note) {
 }
 
 // Returns whether the key should be read again.
-/** @type {(query: string, mine: {catchUps?: number}) => Promise<boolean>} */
-async function refresh(query, mine) {
+/** @type {(key: Target, mine: {catchUps?: number}) => Promise<boolean>} */
+async function refresh(key, mine) {
   /** @type {Partial<Replicas> & {error?: ApiError}} */
-  const result = await loadReplicas(query).catch((error) => ({ error }));
+  const result = await loadReplicas(cluster, key).catch((error) => ({ error }));
   if (watch !== mine) {
     return false;
   }
@@ -210,17 +190,27 @@ async function refresh(query, mine) {
   return !stops;
 }
 
-export async function inspect() {
-  const mine = (watch = {});
-  const query = queryOf(target());
-  if (target().key === "") {
-    return clearReplicas("Enter a key to see it on each replica. Inspecting repairs nothing.");
+// The tiles never show another key than the form does.
+function dropOtherKey() {
+  if (watched !== queryOf(target())) {
+    [watch, watched] = [null, ""];
+    clearReplicas("Inspect shows a key on each replica, and repairs nothing.");
   }
+}
+
+export async function inspect() {
+  dropOtherKey();
+  const key = target();
+  if (key.key === "" || !may("inspect")) {
+    return;
+  }
+  const mine = (watch = {});
+  watched = queryOf(key);
   // The browser's history outlasts a sign-out.
   saveInUrl(isSignedIn() ? { keyspace: "", key: "" }
     : { keyspace: keyFields.keyspace.value, key: keyFields.key.value });
   const isIdle = () => document.hidden || !isOnOpenTab("inspector");
-  while (watch === mine && (isIdle() || await refresh(query, mine))) {
+  while (watch === mine && (isIdle() || await refresh(key, mine))) {
     await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
   }
 }
@@ -231,7 +221,6 @@ export function showKey(keyspace, key) {
   keyFields.keyspace.value = keyspace;
   keyFields.key.value = formatName(key);
   showKeyForms(cluster);
-  clearReplicas();
   inspect();
 }
 
@@ -244,7 +233,7 @@ export function openKey(keyspace, key) {
 // Returns the tone of the outcome, its name, and the elements that show its content.
 /** @type {(method: string, response: ApiResponse | ApiError) => [string, string, Content?]} */
 function outcomeOf(method, response) {
-  const error = response instanceof Error ? response : response.status >= 400 && errorOf(response);
+  const error = failureOf(response);
   if (error?.code === "NOSUCHKEY") {
     return ["good", "no such key"];
   }
@@ -257,7 +246,7 @@ function outcomeOf(method, response) {
   return response.status === 300 ? ["warn", "siblings", body] : ["good", "OK", body];
 }
 
-// With `parameters` for its query, a write needs no approval. Returns null if it is cancelled, and
+// With `parameters` for its query, a write needs no approval. Returns null if it is not sent, and
 // an ApiError if the node does not respond.
 /** @type {(method: string, parameters?: Record<string, string>) => Promise<?ApiResponse>} */
 async function request(method, parameters) {
@@ -272,10 +261,9 @@ async function request(method, parameters) {
   byId("receipts").children[MAX_RECEIPTS]?.remove();
   const base = directNodes(cluster).get(Number(via.value)) ?? "";
   const body = method === "PUT" ? value.value : null;
-  const approved = parameters ?? (method === "PUT" ? await approveWrite(base, { keyspace, key })
-    : method === "DELETE" ? approveDelete({ keyspace, key }) : {});
-  if (!approved) {
-    item.replaceChildren(html("h3", title, badge("", "cancelled")));
+  const approved = parameters ?? await APPROVALS[method]?.(cluster, { keyspace, key }, body) ?? {};
+  if (typeof approved === "string") {
+    item.replaceChildren(html("h3", title, badge("", approved)));
     return null;
   }
   const start = performance.now();
@@ -289,7 +277,7 @@ async function request(method, parameters) {
   }
   const [tone, outcome, content] = outcomeOf(method, response);
   item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
-    html("div", content), ...receiptOf(response, method !== "GET"));
+    html("div", content), ...receiptOf(response, method !== "GET", "keep_ttl" in approved));
   return response;
 }
 
@@ -319,12 +307,24 @@ export async function requestInInspector(method, fields, parameters) {
   return response;
 }
 
+// The cluster's state does not say whether a keyspace is causal.
+/** @type {(keyspace?: Keyspace) => ?string} */
+function storedLevelOf(keyspace) {
+  if (keyspace?.core === "leaderless" && !storedLevels.has(keyspace.name) && may("keyspaces")) {
+    storedLevels.set(keyspace.name, null);
+    call("", "v1/policies/keyspaces").then((/** @type {{keyspaces: KeyspacePolicy[]}} */ all) =>
+      all.keyspaces.forEach(({ name, level }) => storedLevels.set(name, level)), () => {});
+  }
+  return storedLevels.get(keyspace?.name);
+}
+
 // `latest` is null if the user may not see the cluster; the inspector still works then.
 /** @type {(latest: ?Cluster) => void} */
 export function showKeyForms(latest) {
   cluster = latest;
-  sawFault ||= cluster?.faults.length > 0;
-  const levels = levelsOf(showKeyspaceField(keyFields, cluster?.keyspaces ?? []));
+  noteFaults(cluster);
+  const keyspace = showKeyspaceField(keyFields, cluster?.keyspaces ?? []);
+  const levels = levelsOf(keyspace && { ...keyspace, level: storedLevelOf(keyspace) });
   setOptions(requestFields.level,
     [["", "default"], ...levels.map((level) => [level, level]), ["other", "other…"]]);
   byId("custom-label").hidden = requestFields.level.value !== "other";
@@ -342,6 +342,7 @@ export function bindInspector(onWrite) {
     inspect();
   });
   requestFields.level.addEventListener("change", () => showKeyForms(cluster));
+  byId("key-form").addEventListener("input", dropOtherKey);
   onSubmit("key-form", inspect);
   byId("request-form").addEventListener("submit", async (event) => {
     event.preventDefault();

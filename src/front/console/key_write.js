@@ -1,10 +1,12 @@
 // What the inspector checks, and asks the user, before it writes or deletes a key.
 
-import { call, describeError } from "./api.js";
-import { formatName, queryOf } from "./bytes.js";
+import { describeError } from "./api.js";
+import { formatName } from "./bytes.js";
 import { plural } from "./dom.js";
+import { loadReplicas } from "./replicas.js";
 
-/** @typedef {{keyspace: string, key: string}} Target */
+// The further query parameters of a request, or why it is not sent.
+/** @typedef {Record<string, string> | "cancelled" | "no such key"} Approval */
 
 const MAX_NAME_CHARACTERS = 100;
 /** @type {Record<string, string>} */
@@ -17,47 +19,58 @@ function nameOf({ keyspace, key }) {
   return `the key ${shown} in ${keyspace}`;
 }
 
-// Reads the key anew, because the page may show an earlier state or another key. Unlike a read,
-// this needs no quorum and repairs nothing.
-/** @type {(base: string, target: Target) => Promise<KeyRecord[]>} */
-async function liveRecords(base, target) {
-  /** @type {Replicas} */
-  const { replicas } = await call(base, `v1/replicas/?${queryOf(target)}`);
-  const answered = replicas.filter(({ error }) => !error);
-  if (answered.length === 0) {
-    throw Object.assign(new Error("no replica answered"), { code: "" });
+// Reads the key anew, because the page may show an earlier state or another key. `doubt` says why
+// there may be other records.
+/**
+ * @param {?Cluster} cluster
+ * @param {Target} target
+ * @returns {Promise<{records: KeyRecord[], doubt: string, lacksQuorum: boolean}>}
+ */
+async function liveRecords(cluster, target) {
+  try {
+    const { replicas } = await loadReplicas(cluster, target);
+    const silent = replicas.filter(({ error }) => error).map(({ node }) => node);
+    return {
+      records: replicas.flatMap(({ versions }) => versions ?? []).filter(({ deleted }) => !deleted),
+      doubt: silent.length === 0 ? ""
+        : `node${silent.length > 1 ? "s" : ""} ${silent.join(", ")} did not answer`,
+      lacksQuorum: 2 * silent.length >= replicas.length,
+    };
+  } catch (error) {
+    return { records: [], doubt: describeError(error), lacksQuorum: false };
   }
-  return answered.flatMap(({ versions }) => versions).filter(({ deleted }) => !deleted);
 }
 
-// Returns the further query parameters of the write, or null if the user declines it.
-/** @type {(base: string, target: Target) => Promise<?Record<string, string>>} */
-export async function approveWrite(base, target) {
-  const keepingTtl = { keep_ttl: "true" };
-  /** @type {KeyRecord[]} */
-  let records;
-  try {
-    records = await liveRecords(base, target);
-  } catch (error) {
-    return confirm(`The type of ${nameOf(target)} could not be read: ${describeError(error)}.` +
-      "\n\nReplace whatever it holds with a string?") ? keepingTtl : null;
-  }
+/** @type {(records: KeyRecord[]) => string | undefined} */
+function lossOfCollection(records) {
   const collections = records.filter(({ type }) => type !== "string");
   // A node knows the type only of its own version.
-  const collection = collections.find(({ type }) => type !== "collection") ?? collections[0];
-  if (collection) {
-    const { type, elements } = collection;
-    const size = elements === undefined ? "" : ` of ${plural(elements, "element")}`;
-    if (!confirm(`Replace ${nameOf(target)} with a string?\n\n` +
-      `It holds a ${TYPE_NAMES[type] ?? type}${size}, which will be lost.`)) {
-      return null;
-    }
-  }
-  // keep_ttl reads the key first, which a write to a key without a TTL should not depend on.
-  return records.some((record) => record.deadline_ms) ? keepingTtl : {};
+  const { type, elements } =
+    collections.find((one) => one.type !== "collection") ?? collections[0] ?? {};
+  const size = elements === undefined ? "" : ` of ${plural(elements, "element")}`;
+  return type && `It holds a ${TYPE_NAMES[type] ?? type}${size}, which will be lost.`;
 }
 
-// As approveWrite().
-/** @type {(target: Target) => ?Record<string, string>} */
-export const approveDelete = (target) =>
-  (confirm(`Delete ${nameOf(target)}?\n\nThis cannot be undone.`) ? {} : null);
+/** @type {(cluster: ?Cluster, target: Target, value: string) => Promise<Approval>} */
+export async function approveWrite(cluster, target, value) {
+  const { records, doubt, lacksQuorum } = await liveRecords(cluster, target);
+  // keep_ttl reads a quorum first, which a write to a key without a TTL should not depend on.
+  const keepsTtl = records.some((record) => record.deadline_ms) || (doubt && !lacksQuorum);
+  const risks = [lossOfCollection(records), value === "" && "The field Value is empty.",
+    doubt && `Its latest state could not be read: ${doubt}. Whatever it holds will be lost` +
+      (keepsTtl ? "." : ", and so will its TTL.")].filter(Boolean);
+  const question = `Replace ${nameOf(target)} with ${value === "" ? "an empty" : "a"} string?`;
+  if (risks.length > 0 && !confirm([question, ...risks].join("\n\n"))) {
+    return "cancelled";
+  }
+  return keepsTtl ? { keep_ttl: "true" } : {};
+}
+
+/** @type {(cluster: ?Cluster, target: Target) => Promise<Approval>} */
+export async function approveDelete(cluster, target) {
+  const { records, doubt } = await liveRecords(cluster, target);
+  if (records.length === 0 && !doubt) {
+    return "no such key";
+  }
+  return confirm(`Delete ${nameOf(target)}?\n\nThis cannot be undone.`) ? {} : "cancelled";
+}

@@ -2,15 +2,18 @@
 // the text input `keyspace`. The list `known` replaces it if the user may see the keyspaces.
 
 import { setOptions } from "./dom.js";
+import { firstUsableKeyspace, mayUse } from "./permissions.js";
 
 const LEVELS = {
   ordered: ["linearizable", "lease", "sequential", "bounded:200ms", "prefix"],
   leaderless: ["eventual", "session", "causal", "quorum", "all"],
 };
 
-// All levels if the keyspace is unknown.
-/** @type {(keyspace?: {core: "ordered" | "leaderless"}) => string[]} */
-export const levelsOf = (keyspace) => LEVELS[keyspace?.core] ?? Object.values(LEVELS).flat();
+// All levels if the keyspace is unknown. Only a keyspace whose own level is `causal` offers that.
+/** @type {(keyspace?: {core: "ordered" | "leaderless", level?: ?string}) => string[]} */
+export const levelsOf = (keyspace) => (keyspace
+  ? LEVELS[keyspace.core].filter((one) => one !== "causal" || keyspace.level?.startsWith(one))
+  : Object.values(LEVELS).flat());
 
 // The numbered databases come last.
 /** @type {<T extends {name: string}>(keyspaces: T[]) => T[]} */
@@ -20,9 +23,13 @@ export function namedFirst(keyspaces) {
   return [...keyspaces].sort((a, b) => rank(a) - rank(b));
 }
 
-// Returns the chosen keyspace, if it is among them.
-/** @type {<T extends {name: string}>(fields: Fields, keyspaces: T[]) => T | undefined} */
-export function showKeyspaceField({ known, keyspace }, keyspaces) {
+// Offers those that the user may use. Returns the chosen keyspace, if it is among them.
+/** @type {<T extends {name: string}>(fields: Fields, all: T[]) => T | undefined} */
+export function showKeyspaceField({ known, keyspace }, all) {
+  const keyspaces = all.filter(({ name }) => mayUse(name));
+  if (keyspace.value === keyspace.defaultValue && !mayUse(keyspace.value)) {
+    keyspace.value = keyspace.defaultValue = firstUsableKeyspace() ?? keyspace.value;
+  }
   setOptions(known, namedFirst(keyspaces).map(({ name }) => [name, name]));
   known.value = keyspace.value;
   known.hidden = keyspaces.length === 0;

@@ -6,6 +6,7 @@ import {
   byId, duration, fieldsOf, html, onButton, render, row, setOptions, svg, table,
 } from "./dom.js";
 import { namedFirst } from "./keyspace_field.js";
+import { may } from "./permissions.js";
 
 /** @typedef {{node: ClusterNode, x: number, y: number}} Point */
 
@@ -17,6 +18,9 @@ const keyspaceChoice = /** @type {HTMLSelectElement} */ (byId("leaders-of"));
 let selected = null;  // "1 2"
 /** @type {?Cluster} */
 let shown = null;
+
+/** @type {(cluster: Cluster) => boolean} */
+const offersFaults = (cluster) => cluster.fault_injection && may("faults");
 
 /** @type {(nodes: ClusterNode[]) => Point[]} */
 function place(nodes) {
@@ -70,7 +74,7 @@ function linkAttributes(cluster, a, b) {
   return {
     class: `link ${tone}${id === selected ? " selected" : ""}`, "data-link": id,
     "aria-label": `Link between nodes ${a} and ${b}: ${label}`,
-    ...(cluster.fault_injection && { role: "button", tabindex: 0 }),
+    ...(offersFaults(cluster) && { role: "button", tabindex: 0 }),
   };
 }
 
@@ -153,15 +157,20 @@ function hint(cluster) {
   if (!cluster.fault_injection) {
     return "Start the nodes with --faults to cut and slow down links here.";
   }
+  if (!may("faults")) {
+    return "";
+  }
   return selected ? `Link between nodes ${selected.replace(" ", " and ")}`
     : "Select a link to cut, delay, limit or heal it.";
 }
 
+/** @type {(cluster: Cluster, id: number) => boolean} */
+export const isIsolated = (cluster, id) => cluster.nodes.every((other) => other.id === id ||
+  rulesOf(cluster, id, other.id).some((rule) => rule[0] === "cut" && !rule.includes("oneway")));
+
 /** @type {(cluster: Cluster, node: ClusterNode) => HTMLElement} */
 function isolationButton(cluster, { id }) {
-  const isIsolated = cluster.nodes.every((other) => other.id === id ||
-    rulesOf(cluster, id, other.id).some((rule) => rule[0] === "cut" && !rule.includes("oneway")));
-  const [name, fault] = isIsolated ? ["Reconnect", "heal"] : ["Isolate", "cut"];
+  const [name, fault] = isIsolated(cluster, id) ? ["Reconnect", "heal"] : ["Isolate", "cut"];
   return html("button", {
     type: "button", "data-fault": `${fault} ${id} *`, "aria-label": `${name} node ${id}`,
   }, `${name} ${id}`);
@@ -176,13 +185,13 @@ export function showLinks(cluster) {
   const fitsMap = cluster.nodes.length <= MAX_NODES_ON_MAP;
   render(byId("link-unit"), "round-trip time", !fitsMap && " in ms");
   render(byId("map"), (fitsMap ? drawMap : linkTable)(cluster, leadersOf(cluster)));
-  render(byId("isolation"), cluster.fault_injection && cluster.nodes.length > 1 &&
+  render(byId("isolation"), offersFaults(cluster) && cluster.nodes.length > 1 &&
     cluster.nodes.map((node) => isolationButton(cluster, node)));
   render(byId("link-title"), hint(cluster));
-  byId("link-form").hidden = !cluster.fault_injection || !selected;
+  byId("link-form").hidden = !offersFaults(cluster) || !selected;
   render(byId("faults"), cluster.faults.length > 0 && [
     cluster.faults.map(({ rule }) => rule).sort().map((rule) => html("code", rule)),
-    html("button", { id: "heal-all", type: "button" }, "Heal all")]);
+    offersFaults(cluster) && html("button", { id: "heal-all", type: "button" }, "Heal all")]);
 }
 
 /** @type {(body: string) => Promise<void>} */

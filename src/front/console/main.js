@@ -4,16 +4,18 @@ import { adviceLoader, bindAdvice } from "./advice_view.js";
 import { checkLogin, loadCluster, poller } from "./api.js";
 import { bindBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
 import { consoleLink, showNodes, showPlacement } from "./cluster_view.js";
+import { bindDocuments } from "./document_view.js";
 import { byId, html, render } from "./dom.js";
 import { bindEvents, eventPoller } from "./event_view.js";
 import { bindExperiments, showExperiments, stopExperiment } from "./experiment_view.js";
 import { showOverview, toneOf } from "./health_view.js";
 import { bindInspector, inspect, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
+import { deny, loadPermissions, may } from "./permissions.js";
 import { bindPolicies, policyPollers, setPolicyCluster } from "./policy_view.js";
 import { bindRates, ratePoller } from "./rate_view.js";
 import { showResources } from "./resource_view.js";
-import { bindSession, offerLogin } from "./session.js";
+import { bindSession, hasUsers, offerLogin } from "./session.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
 import { bindTabs, openTab, showTab } from "./tabs.js";
 
@@ -50,7 +52,7 @@ function showHealth(tone, text) {
 }
 
 function refreshKeys() {
-  if (!main.hidden && openTab() === "keys") {
+  if (!main.hidden && openTab() === "keys" && may("browse")) {
     showBrowser();
   }
 }
@@ -70,7 +72,9 @@ function showMain(mode, cluster) {
   main.inert = mode === "down";
   showKeyForms(cluster);
   showBrowserForm(cluster);
-  if (main.hidden) {
+  const tab = openTab();
+  showTab(tab);
+  if (main.hidden || openTab() !== tab) {
     main.hidden = false;
     inspect();
     restartPollers();
@@ -79,7 +83,7 @@ function showMain(mode, cluster) {
 
 /** @type {(cluster: Cluster) => void} */
 function showCluster(cluster) {
-  if (last === null && byId("account").hidden) {
+  if (last === null && !hasUsers()) {
     usersPoller.start();
   }
   last = { cluster, at: new Date() };
@@ -119,12 +123,8 @@ function showDown(error) {
 /** @type {(error: ApiError) => void} */
 function showRestricted(error) {
   showHealth("warn", "restricted");
-  offerLogin();
   render(byId("notices"), html("p.notice.warn",
     `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
-  if (openTab() === "overview") {
-    showTab("cluster");  // its key inspector still works
-  }
   showMain("restricted", null);
 }
 
@@ -137,8 +137,16 @@ async function refresh() {
   if (error?.status === 401) {
     return false;
   }
-  denial ??= error?.status === 403 ? error : null;
-  if (error && error !== denial) {
+  if (error?.status === 403) {
+    denial = error;
+    deny("status");
+    offerLogin();
+  }
+  const isDown = error && error !== denial;
+  if (!isDown && hasUsers()) {
+    await loadPermissions(denial ? null : result.keyspaces);
+  }
+  if (isDown) {
     showDown(error);
   } else if (denial) {
     showRestricted(denial);
@@ -157,6 +165,7 @@ async function poll() {
   return isAccepted;
 }
 
+bindDocuments();
 bindEvents();
 bindExperiments();
 bindLinks();

@@ -7,6 +7,7 @@ import {
   badge, byId, fieldsOf, html, onButton, onSubmit, plural, render, setOptions, stackingTable, table,
 } from "./dom.js";
 import { bindKeyspaceField, levelsOf, namedFirst, showKeyspaceField } from "./keyspace_field.js";
+import { firstUsableKeyspace, may, mayUse } from "./permissions.js";
 
 /** @import { ApiError } from "./api.js" */
 
@@ -27,9 +28,11 @@ const changes = new Map();  // identifies the latest change of each kind
 
 /** @type {(level?: string) => HTMLElement} */
 const levelCell = (level) => html("td", level ?? html("span.absent", "that of the keyspace"));
-/** @type {(action: string, subject: string, data: Attributes) => HTMLElement} */
-const rowButton = (action, subject, data) => html("button",
-  { type: "button", "aria-label": `${action} ${subject}`, "data-action": action, ...data }, action);
+/** @type {(action: string, subject: string, needs: string, data: Attributes) => HTMLElement} */
+const rowButton = (action, subject, needs, data) => html("button", {
+  type: "button", "aria-label": `${action} ${subject}`, "data-action": action, "data-needs": needs,
+  ...data,
+}, action);
 /** @type {(id: string, levels: string[]) => void} */
 const suggest = (id, levels) => render(byId(id), levels.map((value) => html("option", { value })));
 
@@ -79,19 +82,19 @@ function isUnused({ name, level, transition, replicas, scope }) {
     ({ partition, keys }) => partition >= first && partition < first + partitions && keys > 0);
 }
 
-/** @type {(all: KeyspacePolicy[]) => Content} */
-function keyspaceTable(all) {
-  keyspaces = all;
+/** @type {(listed: KeyspacePolicy[]) => Content} */
+function keyspaceTable(listed) {
+  const all = (keyspaces = listed.filter(({ name }) => mayUse(name)));
   showForms();
   const inheriting = all.find((one) => one.core === "ordered" && !one.level);
-  if (inheriting && nodeDefault === null) {
+  if (inheriting && nodeDefault === null && may("read")) {
     loadNodeDefault(utf8(inheriting.name)).then(() => {
       if (!byId("keyspace-policies").hidden && keyspaces.length > 0) {
         pollers.keyspaces.start();
       }
     });
   }
-  const unused = all.filter(isUnused);
+  const unused = all.filter((one) => isUnused(one) && one.name !== firstUsableKeyspace());
   byId("unused-label").hidden = unused.length === 0;
   render(byId("unused-count"), `Show ${plural(unused.length, "unused database")}`);
   const shown = byId("unused-databases").matches(":checked") ? all
@@ -109,7 +112,7 @@ function keyspaceTable(all) {
         keyspace.leaders && [" ", html("small", `leaders=${keyspace.leaders}`)],
         keyspace.leaseholders && [" ", html("small", `leaseholders=${keyspace.leaseholders}`)],
         keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
-        html("td", rowButton("Edit", name, { "data-keyspace": name })));
+        html("td", rowButton("Edit", name, "alter-keyspace", { "data-keyspace": name })));
     }));
 }
 
@@ -125,7 +128,8 @@ function prefixTable(policies) {
     return html("tr", html("td", html("code", policy.keyspace)),
       html("td", html("code", prefix), hasLiteralStar(policy) && [" ", badge("warn", "literal *")]),
       levelCell(policy.level),
-      html("td", rowButton("Edit", prefix, data), rowButton("Delete", prefix, data)));
+      html("td", rowButton("Edit", prefix, "set-prefix", data),
+        rowButton("Delete", prefix, "delete-prefix", data)));
   });
   return rows.length === 0 ? html("p.absent", "No prefix has a policy.")
     : [stackingTable(["Keyspace", "Prefix", "Level", ""], rows),
@@ -141,7 +145,7 @@ function userTable(users) {
   byId("users-form").hidden = false;
   return table(["User", "Level", ""], users.map(({ level }, i) =>
     html("tr", html("td", html("code", names[i])), levelCell(level),
-      html("td", rowButton("Edit", names[i], { "data-user": names[i] })))));
+      html("td", rowButton("Edit", names[i], "set-user", { "data-user": names[i] })))));
 }
 
 // A kind names the endpoint, the member of its response, and the elements that show it.
@@ -222,6 +226,15 @@ function setPrefix() {
     `Prefix ${prefix} in ${keyspace}: level=${level}.`);
 }
 
+/** @type {(policy: DOMStringMap) => void} */
+function deletePrefix({ keyspace, prefix, level }) {
+  if (confirm(`Delete the policy of the prefix ${prefix} in ${keyspace}?\n\n` +
+    `It will no longer give these keys the level ${level}.`)) {
+    change("prefixes", "DELETE", { keyspace: utf8(keyspace), prefix: parseName(prefix) },
+      `Prefix ${prefix} in ${keyspace}: no longer level=${level}.`);
+  }
+}
+
 function changeUser() {
   const [user, level] = [userFields.account.value, userFields.level.value.trim()];
   change("users", "PUT", { user: parseName(user), level: utf8(level) },
@@ -266,10 +279,8 @@ export function bindPolicies() {
   onSubmit("prefixes-form", setPrefix);
   onSubmit("users-form", changeUser);
   onButton("keyspaces-list", ({ keyspace }) => editPolicy(keyspace, "", ""));
-  onButton("prefixes-list", ({ action, keyspace, prefix, level }) => (action === "Edit"
-    ? editPolicy(keyspace, prefix, "")
-    : change("prefixes", "DELETE", { keyspace: utf8(keyspace), prefix: parseName(prefix) },
-      `Prefix ${prefix} in ${keyspace}: no longer level=${level}.`)));
+  onButton("prefixes-list", (policy) => (policy.action === "Edit"
+    ? editPolicy(policy.keyspace, policy.prefix, "") : deletePrefix(policy)));
   onButton("users-list", ({ user }) => {
     userFields.account.value = user;
     userFields.level.value = "";

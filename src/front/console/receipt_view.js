@@ -1,13 +1,21 @@
 // The receipt of a request: a sentence that says what it means, and its fields.
 
+import { failureOf } from "./api.js";
 import { html, plural } from "./dom.js";
 import { versionOf } from "./vector_view.js";
 
+/** @import { ApiError } from "./api.js" */
 /** @typedef {Record<string, string>} Receipt */
 
 /** @type {Record<string, string>} */
 const STORAGE = {
   memory: "without a sync", "disk-one": "on at least one disk", "disk-quorum": "on disk",
+};
+/** @type {Record<string, string>} */
+const CAUSES = {
+  NOQUORUM: "The node reached fewer replicas than this request needs",
+  NOLEADER: "The node reached no leader that a majority supports",
+  TIMEOUT: "The node did not get the answers that this level needs in time",
 };
 
 /** @type {(receipt: Receipt) => string} */
@@ -24,8 +32,6 @@ function orderedMeaning(receipt) {
     case "lease":
       return `${node} relied on a lease, so no acknowledged write is missing unless a clock ` +
         "runs too slowly.";
-    case "none":
-      return "No replica has served this request.";
     default:
       return `${node} read its own replica at log index ${receipt.index}, so the value may be ` +
         (receipt.age === "unknown" ? "stale." : `up to ${receipt.age} out of date.`);
@@ -53,12 +59,26 @@ function leaderlessMeaning(receipt, isWrite) {
 const meaningOf = (receipt, isWrite) =>
   ("coordinator" in receipt ? leaderlessMeaning(receipt, isWrite) : orderedMeaning(receipt));
 
-/** @type {(response: Partial<ApiResponse>, isWrite: boolean) => HTMLElement[]} */
-export function receiptOf(response, isWrite) {
-  const fields = (response.headers?.get("Kvorum-Receipt")?.split("; ") ?? [])
+// The receipt of a failed request describes only the attempt.
+/** @type {(error: ApiError, isWrite: boolean, keepsTtl: boolean) => string | false} */
+function failureMeaning({ code, definite }, isWrite, keepsTtl) {
+  if (isWrite && !definite) {
+    return "The write was not confirmed. It may have taken effect, or may still do so.";
+  }
+  const cause = CAUSES[code];
+  return cause && `${cause}, so ${isWrite ? "nothing was written" : "it returned no value"}.` +
+    (keepsTtl && code === "NOQUORUM" ? " Keeping the key's TTL needs a quorum at any level." : "");
+}
+
+/** @type {(response: ApiResponse | ApiError, isWrite: boolean, keepsTtl: boolean) => Node[]} */
+export function receiptOf(response, isWrite, keepsTtl) {
+  const error = failureOf(response);
+  const text = response instanceof Error ? null : response.headers.get("Kvorum-Receipt");
+  const fields = (text?.split("; ") ?? [])
     .map((field) => field.match(/^([^=]*)=?(.*)$/).slice(1));
   return [
-    html("p.meaning", fields.length > 0 && meaningOf(Object.fromEntries(fields), isWrite)),
+    html("p.meaning", error && error.code !== "NOSUCHKEY" ? failureMeaning(error, isWrite, keepsTtl)
+      : text && meaningOf(Object.fromEntries(fields), isWrite)),
     html("p.fields", fields.map(([name, value]) =>
       html("span", html("small", `${name} `), name === "version" ? versionOf(value) : value)))];
 }

@@ -2,7 +2,7 @@
 // has to forget anything.
 
 import { onRejection, setLogin } from "./api.js";
-import { byId, fieldsOf, html, onSubmit, render } from "./dom.js";
+import { byId, fieldsOf, onSubmit, render } from "./dom.js";
 import { openTab } from "./tabs.js";
 
 /**
@@ -20,6 +20,7 @@ let user = null;
 let phase = "login";
 
 export const isSignedIn = () => user !== null;
+export const hasUsers = () => isSignedIn() || !byId("account").hidden;
 export const offerLogin = () => { byId("account").hidden = false; };
 
 /** @type {(form: LoginForm) => void} */
@@ -38,8 +39,7 @@ async function end(form) {
     return;
   }
   phase = "ended";
-  [...document.body.children].forEach((element) => element.setAttribute("hidden", ""));
-  document.body.append(html("p.notice.unknown", "Signing out…"));
+  document.body.className = "signing-out";
   await hooks.finish().catch(() => {});
   setLogin(null);
   document.querySelectorAll("form").forEach((one) => one.reset());  // or a reload may restore them

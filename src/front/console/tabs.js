@@ -20,11 +20,12 @@ export const openTab = () => main.dataset.tab;
 /** @type {(section: string) => boolean} */
 export const isOnOpenTab = (section) => !byId(section).hidden;
 
-// An unknown name opens the first tab.
+// An unknown name opens the first tab that the user has.
 /** @type {(name: ?string) => void} */
 export function showTab(name) {
   const buttons = [...byId("tabs").querySelectorAll("button")];
-  const open = buttons.find((button) => button.dataset.tab === name) ?? buttons[0];
+  const offered = buttons.filter((button) => getComputedStyle(button).display !== "none");
+  const open = offered.find((button) => button.dataset.tab === name) ?? offered[0];
   buttons.forEach((button) => button.setAttribute("aria-current", String(button === open)));
   main.dataset.tab = open.dataset.tab;
   for (const section of main.querySelectorAll("[data-tabs]")) {

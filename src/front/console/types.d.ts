@@ -87,6 +87,7 @@ interface Problem {
   cause: string;
   effect: string;
   remedy: string;
+  nodes: number[];
   keyspaces: string[];
 }
 
@@ -224,12 +225,15 @@ interface KeyRecord extends Value {
   version: string;
   type?: string;
   deleted?: boolean;
+  expired?: boolean;  // added by loadReplicas(), with `deleted`
   elements?: number;
   bytes?: number;
   truncated?: boolean;
   deadline_ms?: number;
   entries?: MergeEntry[];
 }
+
+type Target = { keyspace: string; key: string };  // both are bytes
 
 interface Replica {
   node: number;

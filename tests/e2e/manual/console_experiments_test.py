@@ -39,7 +39,9 @@ class Experiments(ConsoleTest):
         self.expect("#replicas .value", "new", "old")
         self.expect("#receipts li:first-child .meaning", "^Node 3 read one replica")
         self.shoot("experiment-stale-read")
-        self.steps("^NOQUORUM", '^"new"')
+        self.steps("^NOQUORUM")
+        self.expect("#receipts li:first-child .meaning", "fewer replicas.*returned no value")
+        self.steps('^"new"')
         self.click("[data-action=end]")
         self.assert_healed()
 
@@ -133,6 +135,28 @@ class Experiments(ConsoleTest):
         wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast"), "the drop")
         self.begin("conflict")
         self.expect("#experiment-error", "cannot start: it needs a leaderless keyspace")
+
+    def test_the_reason_against_a_start_goes_when_the_cluster_recovers(self):
+        self.cluster.kill(3)
+        self.open(health="degraded")
+        self.click("[data-action=conflict]")
+        self.expect("#experiment-error", "cannot start.*all must be up")
+        self.cluster.restart(3)
+        self.expect("#experiment-error", "^$")
+
+    def test_an_experiment_whose_links_were_healed_starts_again(self):
+        self.begin("conflict")
+        self.steps("links are cut", "does not hear", "Both sides")
+        self.click("#heal-all")
+        self.expect("#faults code")
+        self.click(NEXT)
+        self.expect("#experiment-error", "links of node 3 were healed")
+        self.expect("#experiment-buttons button", "Start again", "Stop")
+        self.shoot("experiment-interrupted")
+        self.expect("#health", "healthy")
+        self.click("[data-action=conflict]")
+        self.expect(NEXT, "Run step 1")
+        self.steps("links are cut", "does not hear", "Both sides", "concurrent")
 
     def test_one_click_isolates_a_node_and_one_reconnects_it(self):
         self.open()

@@ -5,7 +5,7 @@ import re
 import unittest
 
 from console_harness import MARKUP, ConsoleTest
-from harness import wait_for
+from harness import run, wait_for
 
 from frontends.http_test import ask
 
@@ -49,6 +49,24 @@ class Overview(ConsoleTest):
         self.cluster.restart(2)
         self.cluster.restart(3)
         self.expect_the_servers_report("healthy")
+
+    def test_the_remedy_for_dead_nodes_of_a_local_cluster_works(self):
+        self.open(tab=None)
+        self.cluster.kill(2)
+        self.cluster.kill(3)
+        for node, kind in ((2, "majority-lost"), (3, "zone-down")):
+            self.expect(f"#problems [data-kind={kind}] .remedy", f"kvorum cluster restart {node}")
+            run("cluster", "restart", node, "--data", self.cluster.data)
+        self.expect("#health", "healthy")
+
+    def test_isolated_nodes_are_not_reported_as_dead(self):
+        self.open(tab=None)
+        for node in (2, 3):
+            self.cluster.ask(node, "KV.FAULT", "cut", node, "*")
+        self.expect("#health", "unavailable")
+        self.expect("#member-list .badge", "unreachable", "unreachable", "up")
+        self.expect("#problems .remedy", *["Run KV.FAULT heal"] * 2)
+        self.shoot("overview-isolated")
 
     def test_slow_requests_show_arguments_only_to_those_who_may_see_them(self):
         self.cluster.ask(1, "ACL", "SETUSER", "viewer", "on", ">two", "+info", "+kv.status")

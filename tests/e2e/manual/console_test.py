@@ -285,8 +285,7 @@ class Console(ConsoleTest):
         self.assertNotIn("NOPERM", self.texts("body")[0])
         self.fill(user="viewer", password="two\n")
         self.expect("#health", "healthy")
-        self.fault("1 2", "#cut")
-        self.expect("#fault-error", "NOPERM")
+        self.expect("#links [role=button], #isolation button")
 
     def test_the_browser_pages_through_keys_and_opens_binary_ones(self):
         names = {f"user:{i}" for i in range(300)}
@@ -352,6 +351,7 @@ class Console(ConsoleTest):
         self.shoot("policies")
         self.fill("#prefixes-form", prefix="unfinished")
         self.click("#prefixes-list tr:last-child [data-action=Delete]")
+        self.reply("Delete the policy", True)
         self.expect("#prefixes-list tbody tr", "cache:")
         self.assertEqual(self.find("[name=prefix]").get_attribute("value"), "unfinished")
         self.assertEqual(len(self.cluster.ask(1, "KV.POLICY", "LIST")), 1)

@@ -1,9 +1,14 @@
 """What the console shows and offers to each user, and what it keeps after a sign-out."""
 # Test group: processes
 
+import os
+import tempfile
 import unittest
+from unittest import mock
 
 from console_harness import ConsoleTest
+
+from security.tls_test import PASSWORD, Closed
 
 
 class Users(ConsoleTest):
@@ -65,6 +70,73 @@ class Users(ConsoleTest):
             self.cluster.ask(1, "ACL", "DELUSER", "ann")
             self.expect("#login:not([hidden]) #login-reason", "invalid")
             self.assertNotIn("secret", self.everything())
+
+    def test_a_user_of_one_database_gets_it_and_only_permitted_actions(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "db2", "ordered")
+        with self.cluster.connect(1) as client:
+            client.ask("SELECT", "db2")
+            client.ask("SET", "shop:1", "v")
+        self.cluster.ask(1, "KV.POLICY", "SET", "db2", "shop:", "prefix")
+        self.add_user("shop", "~shop:*", "+@all", "-@admin", "db=db2")
+        self.add_user("reader", "~*", "+@read", "+select", "db=db2")
+        self.open_as("shop", tab="keys")
+        self.expect("#key-list code", "shop:1")
+        self.expect(":is(#browser, #inspector) [name=known] option", "db2", "db2")
+        self.assertEqual(self.visible("#inspector button"), ["Inspect", "Read", "Write", "Delete"])
+        self.click("#tabs [data-tab=cluster]")
+        self.assertEqual(self.visible(":is(#links, #experiments) :is(button, [role=button])"), [])
+        self.shoot("tenant-cluster")
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#keyspaces-list code", "db2")
+        self.expect("#prefixes-list code", "db2", "shop:")
+        self.assertEqual(self.visible("main button, main .error"), ["Refresh"])
+        self.shoot("tenant-policies")
+        self.click("#account")
+        self.expect("#account:not([hidden])", "Sign in")
+        self.click("#account")
+        self.sign_in("reader", "pw", "restricted")
+        self.assertEqual(self.visible("#tabs button, header a"), ["Cluster", "Keys"])
+        self.click("#tabs [data-tab=keys]")
+        self.click("#key-list button")
+        self.expect("#replicas .value", "v")
+        self.assertEqual(self.visible("#inspector button"), ["Inspect", "Read"])
+        self.shoot("reader")
+
+    def test_finding_out_the_permissions_changes_nothing(self):
+        self.add_user("ann", "~*", "+@all")
+        self.cluster.ask(1, "SET", "kvorum:probe", "kept")
+        self.cluster.ask(1, "KV.POLICY", "SET", "main", "kvorum:probe", "prefix")
+
+        def state():
+            return [self.cluster.ask(1, *command.split()) for command in (
+                "GET kvorum:probe", "KV.POLICY LIST", "ACL LIST", "ACL LOG", "KV.FAULT status",
+                "KV.KEYSPACE DESCRIBE main")]
+        before = state()
+        self.open_as("ann")
+        self.assertIsNone(self.find("body").get_attribute("data-denied"))
+        self.assertEqual(state(), before)
+
+
+class OverTls(ConsoleTest):
+    def start_cluster(self):
+        self.enterContext(mock.patch.dict(os.environ, KVORUM_PASSWORD=PASSWORD))
+        return Closed(tempfile.mkdtemp(prefix="kvorum-tls-"))
+
+    def test_a_user_signs_in_writes_and_opens_the_status_and_the_metrics(self):
+        # The browser does not know the cluster's own certificate authority.
+        self.driver.execute_cdp_cmd("Security.setIgnoreCertificateErrors", {"ignore": True})
+        self.driver.get(self.origin(1).replace("http:", "https:") + "/console#tab=cluster")
+        self.sign_in("default", PASSWORD)
+        self.request("#write", "OK", key="k", value="v")
+        self.expect("#replicas", "^Nodes 1, 2, 3v")
+        self.assertRegex(self.find("#node-list a").get_attribute("href"), "^https:")
+        for link, text in (("v1/status", '"partitions"'), ("metrics", "# TYPE kvorum_")):
+            self.click(f"header [href='{link}']")
+            self.expect("#document[open] pre", text)
+            self.shoot("document")
+            self.click("#document button")
+        self.click("#account")
+        self.expect("#login:not([hidden]) #login-reason", "requires a login")
 
 
 if __name__ == "__main__":
