@@ -428,8 +428,9 @@ int cluster_start(const StartOptions& options) {
       return complain(kBadInput, same.error().detail);
     }
     if (const auto up = running(dir, *config); !up.empty()) {
-      return complain(kFailed, fmt::format("the cluster in {} is already running ({})", dir.shown(),
-                                           list_ids(up)));
+      return complain(kFailed, fmt::format("the cluster in {} is already running ({}); `kvorum "
+                                           "cluster restart ID` starts a stopped node",
+                                           dir.shown(), list_ids(up)));
     }
   }
   for (const auto& typed : config->http_origins) {
