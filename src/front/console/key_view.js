@@ -344,6 +344,12 @@ export function bindInspector(onWrite) {
   requestFields.level.addEventListener("change", () => showKeyForms(cluster));
   byId("key-form").addEventListener("input", dropOtherKey);
   onSubmit("key-form", inspect);
+  // A double click would write twice, or ask twice.
+  byId("request-form").addEventListener("click", (event) => {
+    if (event.detail > 1 && event.target instanceof HTMLButtonElement) {
+      event.preventDefault();
+    }
+  });
   byId("request-form").addEventListener("submit", async (event) => {
     event.preventDefault();
     if (keyFields.key.form.reportValidity()) {
