@@ -32,6 +32,10 @@ class NodeError(Exception):
         self.remedy = remedy
 
 
+class BadRequest(NodeError):
+    """The node does not offer what was asked, such as the level."""
+
+
 class Node:
     """A node that the site may talk to: its number in the list, and its address."""
 
@@ -100,8 +104,9 @@ class Node:
             code = str(error.get("code"))
         except (ValueError, KeyError, TypeError):
             said, definite, code = text.strip()[:200] or "nothing", False, ""
-        raise NodeError(f"{self.called()} answered {status}: {said.rstrip('.')}.",
-                        definite or method not in WRITES, self.remedy(code))
+        kind = BadRequest if status == 400 else NodeError
+        raise kind(f"{self.called()} answered {status}: {said.rstrip('.')}.",
+                   definite or method not in WRITES, self.remedy(code))
 
     # POST for reads and JSON for all, as the older site did it: no key needs to be percent-encoded.
 

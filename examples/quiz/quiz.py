@@ -18,7 +18,7 @@ import traceback
 import urllib.parse
 
 import pages
-from node import Node, NodeError, any_that_is_up
+from node import BadRequest, Node, NodeError, any_that_is_up
 from records import ID, Quiz, User
 from scores import Attempts
 from views import fill, when
@@ -58,7 +58,8 @@ class Server(http.server.ThreadingHTTPServer):
         already, fill() gives each side the samples, and the counters follow when they can."""
         try:
             for node in self.nodes:
-                self.fill(Quiz(node.at("all")))
+                with contextlib.suppress(BadRequest):  # an ordered cluster has no level "all"
+                    self.fill(Quiz(node.at("all")))
         except NodeError as error:
             print(f"quiz: {error}", file=sys.stderr, flush=True)
         else:
