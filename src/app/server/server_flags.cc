@@ -147,6 +147,9 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");
   add_flag_variables(server, flags.environment);
   add_main_flags(server, flags.main);  // their variables are those of the keys
+  // A joining node takes these settings from its cluster.
+  server->get_option("--join")->excludes("--partitions", "--level", "-N", "-W", "-R", "--conflict",
+                                         "--conditions", "--durability");
 }
 
 void complete_server_flags(ServerFlags& flags) {

@@ -23,13 +23,17 @@ const probesIn = (keyspace) => ({
   browse: ["GET", "keys", { keyspace, level: REFUSED.level }],
   advice: ["GET", "advice"],
   keyspaces: ["GET", "policies/keyspaces"],
-  "alter-keyspace": ["PUT", "policies/keyspaces", { keyspace, level: "none" }],
   prefixes: ["GET", "policies/prefixes"],
+  users: ["GET", "policies/users"],
+  faults: ["POST", "faults"],
+});
+
+// The audit log records such attempts, so a user who may list all users is offered them untried.
+/** @type {(keyspace: string) => Record<string, Probe>} */
+const auditedProbesIn = (keyspace) => ({
+  "alter-keyspace": ["PUT", "policies/keyspaces", { keyspace, level: "none" }],
   "set-prefix": ["PUT", "policies/prefixes", { keyspace, prefix: KEY, level: "none" }],
   "delete-prefix": ["DELETE", "policies/prefixes", { keyspace: " ", prefix: KEY }],
-  users: ["GET", "policies/users"],
-  "set-user": ["PUT", "policies/users", { user: "default", level: "none" }],
-  faults: ["POST", "faults"],
 });
 
 /** @type {Set<string>} */
@@ -83,7 +87,10 @@ export async function loadPermissions(keyspaces) {
       await probeKeyspace(name);
     }
   }
-  const probes = Object.entries(probesIn(utf8(firstUsableKeyspace() ?? "main")));
+  const keyspace = utf8(firstUsableKeyspace() ?? "main");
+  const probes = Object.entries({
+    ...probesIn(keyspace), ...(hasAllDatabases ? {} : auditedProbesIn(keyspace)),
+  });
   await Promise.all(probes.map(async ([action, probe]) => {
     if (/no permissions to run|needs alldbs/.test(await errorOfProbe(probe))) {
       deny(action);

@@ -115,6 +115,8 @@ class Users(ConsoleTest):
         self.open_as("ann")
         self.assertIsNone(self.find("body").get_attribute("data-denied"))
         self.assertEqual(state(), before)
+        with open(os.path.join(self.cluster.data, "node1.log"), encoding="utf-8") as log:
+            self.assertNotRegex(log.read(), "audit: .*(ALTER|SETUSER default|POLICY DEL)")
 
 
 class OverTls(ConsoleTest):

@@ -168,6 +168,10 @@ class Servers(unittest.TestCase):
             done = run("server", "--links", "links", *flags, cwd=self.dir, check=False)
             self.assertEqual((done.returncode, done.stderr.count("\n")), (2, 1), done.stderr)
             self.assertIn(error, done.stderr)
+        done = run("server", "--join", f"127.0.0.1:{self.base}", "--data", "joiner", "-W", 2,
+                   cwd=self.dir, check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("excludes", done.stderr)
         self.assertEqual(os.listdir(self.dir), ["links"])
 
 
