@@ -141,8 +141,9 @@ TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
 
 TEST(FeaturesTest, WritesWithUnforeseenRepliesReachTheRunQueue) {
   auto counts = run_seeds(
-      1,
-      "partitions=4 memory_budget=100000000 work_memory_divisor=512 slice_us=1 disk_min_us=5000");
+      20,
+      "partitions=4 memory_budget=100000000 work_memory_divisor=512 slice_us=1 disk_min_us=5000",
+      "large writes held back");
   EXPECT_GT(counts["large writes held back"], 0U);
 }
 
