@@ -1,6 +1,7 @@
 #include "node/base/session/walk.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -54,6 +55,7 @@ void Walk::restart() {
   at_ = count_ = bytes_ = 0;
   cursor_ = 0;
   rows_.clear();
+  unsorted_.clear();
   sorted_.clear();
 }
 
@@ -68,9 +70,17 @@ bool Walk::tell(ReplyWriter& out) {
     kv::replay_own(rows, out);
     bytes += rows.size();
   }
-  for (; !sorted_.empty() && bytes < kToldBytes; sorted_.erase(sorted_.begin())) {
-    kv::replay_own(sorted_.begin()->second, out);
-    bytes += sorted_.begin()->second.size();
+  while (!sorted_.empty() && bytes < kToldBytes) {
+    std::ranges::pop_heap(sorted_, begins_later);
+    auto& rows = sorted_.back();
+    kv::replay_own(rows.back().second, out);
+    bytes += rows.back().second.size();
+    rows.pop_back();
+    if (rows.empty()) {
+      sorted_.pop_back();
+    } else {
+      std::ranges::push_heap(sorted_, begins_later);
+    }
   }
   return told_ == rows_.size() && sorted_.empty();
 }
@@ -167,7 +177,7 @@ void Walk::begin_rows(std::size_t count) {
 void Walk::end_row() {
   bytes_ += op_ == Op::kDbSize ? 0 : row_.size();
   if (op_ == Op::kDump) {
-    sorted_.emplace(std::move(*key_), std::move(row_));
+    unsorted_.emplace_back(std::move(*key_), row_);
   } else if (op_ != Op::kDbSize) {
     rows_.back() += row_;
   }
@@ -180,6 +190,11 @@ void Walk::end_row() {
 void Walk::end_read() {
   if (rows_left_ > 0) {
     return;
+  }
+  if (!unsorted_.empty()) {
+    std::ranges::sort(unsorted_, std::greater(), &SortedRows::value_type::first);
+    sorted_.push_back(std::exchange(unsorted_, {}));
+    std::ranges::push_heap(sorted_, begins_later);
   }
   part_ = Part::kHead;
   if (count_ >= max_rows_ || cursor_ >= end_cursor_) {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -72,6 +72,12 @@ class Walk final : public ReplyWriter {
   // What comes next of a read's reply.
   enum class Part : std::uint8_t { kHead, kCursor, kRows, kRow };
 
+  // Keys and their recorded rows, the lowest key last.
+  using SortedRows = std::vector<std::pair<Bytes, Bytes>>;
+
+  static bool begins_later(const SortedRows& a, const SortedRows& b) {
+    return a.back().first > b.back().first;
+  }
   void put_error(const Error& error) override;
   void take(std::size_t inside);
   void begin_rows(std::size_t count);
@@ -92,10 +98,11 @@ class Walk final : public ReplyWriter {
 
   std::size_t count_ = 0;
   std::size_t bytes_ = 0;
-  std::vector<Bytes> rows_;        // recorded, those of one read in one piece
-  std::map<Bytes, Bytes> sorted_;  // KV.DUMP: one by one, by key
-  std::size_t told_ = 0;           // of `rows_`
-  bool begun_ = false;             // to tell
+  std::vector<Bytes> rows_;         // recorded, those of one read in one piece
+  SortedRows unsorted_;             // KV.DUMP: those of the current read
+  std::vector<SortedRows> sorted_;  // and of each earlier one; a heap with the lowest key on top
+  std::size_t told_ = 0;            // of `rows_`
+  bool begun_ = false;              // to tell
 
   Part part_ = Part::kHead;
   std::size_t rows_left_ = 0;  // of this read
