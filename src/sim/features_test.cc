@@ -19,7 +19,7 @@ using Counts = std::map<std::string, std::uint64_t>;
 // The sums over the first seeds, which must all pass. It stops early once `until` is counted.
 Counts run_seeds(std::uint64_t seeds, ByteView settings, const std::string& until = "") {
   Counts counts;
-  for (std::uint64_t seed = 1; seed <= seeds && !counts.contains(until); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds && (until.empty() || counts[until] == 0); ++seed) {
     Options options;
     options.seed = seed;
     options.nodes = 3;
