@@ -147,9 +147,6 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
       "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");
   add_flag_variables(server, flags.environment);
   add_main_flags(server, flags.main);  // their variables are those of the keys
-  // A joining node takes these settings from its cluster.
-  server->get_option("--join")->excludes("--partitions", "--level", "-N", "-W", "-R", "--conflict",
-                                         "--conditions", "--durability");
 }
 
 void complete_server_flags(ServerFlags& flags) {
@@ -157,6 +154,12 @@ void complete_server_flags(ServerFlags& flags) {
     throw CLI::ValidationError(
         "--level session is a policy of the running cluster: use --level eventual, and then "
         "KV.KEYSPACE ALTER main level=session");
+  }
+  if (const auto& main = flags.main;
+      !flags.join.target.empty() && (main.level || main.partitions || main.n || main.w || main.r ||
+                                     main.conflict || main.durability || main.conditions)) {
+    throw CLI::ValidationError(
+        "--join excludes --level and the other settings of `main`, which the cluster already has");
   }
   override_main_settings(flags.main, flags.environment);
   if (!flags.links.empty()) {
