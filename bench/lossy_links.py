@@ -41,7 +41,7 @@ def enter_namespace() -> None:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
-class LossyCluster(ProxiedCluster):
+class LossyCluster(ProxiedCluster):  # type: ignore[misc]  # the harness has no types
     """Its links lose packets in both directions, from limit() on. They are long from the start,
     because BBR would keep using an earlier, shorter round trip for 10 s."""
 
@@ -93,12 +93,12 @@ class LossyCluster(ProxiedCluster):
         if link.busy_since is None and self.bursts[link.port] >= BURST_PACKETS:
             link.busy_since = now
         link.free_at = max(link.free_at, now) + len(packet) / link.bytes_per_second
-        return link.free_at
+        return float(link.free_at)
 
     def fill(self, node: int, size_mb: int, written_mb: int = 0, keyspace: str = "main") -> int:
         """Saves time, and does not concern the receiver, which has yet to connect."""
         delay, self.delay = self.delay, 0
-        keys = super().fill(node, size_mb, written_mb, keyspace)
+        keys: int = super().fill(node, size_mb, written_mb, keyspace)
         self.delay = delay
         return keys
 
@@ -114,4 +114,4 @@ class LossyCluster(ProxiedCluster):
             began = time.monotonic()
             threading.Thread(target=sender.sendall, args=(bytes(size_bytes),)).start()
             assert len(receiver.recv(size_bytes, socket.MSG_WAITALL)) == size_bytes
-            return size_bytes / (time.monotonic() - began) / self.plain.bytes_per_second
+            return size_bytes / (time.monotonic() - began) / float(self.plain.bytes_per_second)

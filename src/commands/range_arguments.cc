@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "commands/subcommands.h"
 #include "kv/base/number.h"
 #include "model/range_command.h"
 

@@ -126,7 +126,7 @@ std::optional<Bytes> SortedKeys::keep(ByteView first, std::size_t bytes) {
     is_enough = kept >= bytes;
     kept += leaf->second.size();
   }
-  const auto end = leaf != leaves_.end() ? std::optional(leaf->first) : std::nullopt;
+  auto end = leaf != leaves_.end() ? std::optional(leaf->first) : std::nullopt;
   while (leaf != leaves_.end()) {
     leaf = remove(leaf);
   }
