@@ -31,7 +31,7 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
       cluster->add_subcommand("start", "Start the nodes; the first start bootstraps the cluster");
   auto& options = flags->start;
   add_data(start, *flags);
-  start->add_option("--nodes", options.nodes, "Number of nodes (default 3)")
+  start->add_option("--nodes", options.nodes, "Number of nodes (default 3, or -N if that is more)")
       ->check(CLI::Range(1u, kMaxNodes));
   // Bound directly, an empty list would count as no flag.
   start->add_option_function<std::string>(
@@ -78,6 +78,8 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
         ->check(CLI::Range(0u, 65535u));
   }
   add_main_flags(start, options.main);
+  auto* level = start->get_option("--level");
+  level->description(level->get_description() + ", as it is with session");
   add_links_flags(start, options.links, options.links_unit)
       ->excludes("--nodes")
       ->excludes("--base-port");

@@ -14,7 +14,7 @@
 namespace kvorum::app {
 namespace {
 
-const std::string& setting_of(const CLI::Option* option) { return option->get_lnames().front(); }
+const std::string& setting_of(const CLI::Option* option) { return option->get_single_name(); }
 
 // The arguments that the flag's variable stands for. A switch that is off has none.
 std::vector<std::string> variable_arguments(const CLI::Option* option,
@@ -108,7 +108,8 @@ void apply_flag_variables(const std::vector<CLI::Option*>& options, Environment&
 // checks which options are required.
 void add_flag_variables(CLI::App* command, Environment& environment) {
   const auto options = command->get_options([command](CLI::Option* option) {
-    return option != command->get_help_ptr() && !option->get_group().empty();
+    return option != command->get_help_ptr() && option->nonpositional() &&
+           !option->get_group().empty();
   });
   auto* hook = command->add_option_function<std::string>(
       "--read-environment", [command, options, &environment](const std::string&) {

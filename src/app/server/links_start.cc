@@ -57,8 +57,10 @@ Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Du
     return tl::unexpected(std::move(config.error()));
   }
   if (config->find(self) == nullptr) {
-    return fail(ErrorCode::kConfig, "--links needs --node, from 1 to {} for the servers of {}",
-                config->nodes.size(), path);
+    return fail(ErrorCode::kConfig,
+                "the servers of {} are the nodes 1 to {}, even if the file counts from 0; name one "
+                "with --node",
+                path, config->nodes.size());
   }
   if (!environment.find("cluster")) {
     choose_cluster_id(*config);

@@ -2,11 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 #include "app/common/address_flags.h"
 #include "app/common/config/bootstrap_flags.h"
 #include "app/common/unit_flags.h"
 #include "app/server/cpu_share.h"
 #include "app/server/flag_variables.h"
+#include "base/parse.h"
 #include "client/endpoint.h"
 
 namespace kvorum::app {
@@ -86,10 +89,58 @@ void add_peer_flags(CLI::App* server, PeerFlags& flags) {
       ->needs(peers);
 }
 
+// `kvorum server 1 eventual 2 2`. Each argument becomes the value of a flag. CLI11 processes
+// options in the order of their definition, so these must come first.
+CLI::Option* add_course_arguments(CLI::App* server) {
+  const auto add = [server](const char* name, const char* flag, const char* description) {
+    return server->add_option_function<std::string>(
+        name,
+        [server, flag](const std::string& word) { server->get_option(flag)->add_result(word); },
+        description);
+  };
+  auto* id = add("id", "--node",
+                 "Short for --node ID --links FILE, where FILE is ./config.json if that exists, "
+                 "and otherwise ./config");
+  add("consistency", "--level", "Short for --level");
+  add("w", "-W", "Short for -W");
+  add("r", "-R", "Short for -R");
+  // The error does not repeat the word, which may be a misplaced password.
+  id->check([](const std::string& word) {
+    return parse_number<std::uint32_t>(word) ? "" : "must be a number; other values need a flag";
+  });
+  return id->each([server](const std::string&) {
+    std::error_code unreadable;
+    if (auto* links = server->get_option("--links"); links->count() == 0) {
+      links->add_result(std::filesystem::exists("config.json", unreadable) ? "config.json"
+                                                                           : "config");
+    }
+  });
+}
+
+// --links turns on --init and --faults, unless their variables turn them off.
+void complete_links_flags(ServerFlags& flags) {
+  auto start =
+      prepare_links_start(flags.links, flags.links_unit, NodeId(flags.node), flags.environment);
+  if (!start) {
+    throw CLI::ValidationError(start.error().detail);
+  }
+  flags.data = flags.data.empty() ? fmt::format("server{}", flags.node) : flags.data;
+  flags.init = flags.init || !flags.environment.find("init");
+  flags.faults = flags.faults || !flags.environment.find("faults");
+  if (!flags.faults && !start->delays.empty()) {
+    throw CLI::ValidationError(fmt::format(
+        "the delays in {} are fault rules, which KVORUM_FAULTS turns off", flags.links));
+  }
+  flags.links_start = std::move(*start);
+}
+
 }  // namespace
 
 void add_server_flags(CLI::App* server, ServerFlags& flags) {
-  server->add_option("--node", flags.node, "The node's id in the configuration or the delay file");
+  auto* id = add_course_arguments(server);
+  server->add_option(
+      "--node", flags.node,
+      "The node's id in the configuration, or its position in the delay file, from 1");
   server->add_option("--config", flags.config,
                      "cluster.toml; docs/cluster.example.toml explains it");
   auto* data = server
@@ -109,6 +160,7 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
   add_links_flags(server, flags.links, flags.links_unit)
       ->excludes("--config", "--join", "--peers")
       ->each([data](const std::string&) { data->required(false); });
+  id->excludes("--config", "--join", "--peers");
   server
       ->add_option(
           "--zone", flags.zone,
@@ -163,15 +215,7 @@ void complete_server_flags(ServerFlags& flags) {
   }
   override_main_settings(flags.main, flags.environment);
   if (!flags.links.empty()) {
-    auto start =
-        prepare_links_start(flags.links, flags.links_unit, NodeId(flags.node), flags.environment);
-    if (!start) {
-      throw CLI::ValidationError(start.error().detail);
-    }
-    flags.links_start = std::move(*start);
-    flags.data = flags.data.empty() ? fmt::format("server{}", flags.node) : flags.data;
-    flags.init = true;
-    flags.faults = true;  // the delays are fault rules
+    complete_links_flags(flags);
   }
 }
 

@@ -251,6 +251,11 @@ Result<void> Replayer::copy_to_database(Arguments command, std::uint64_t databas
     // RESTORE would give the entries that XNACK has released to a consumer without a name.
     const bool is_stream =
         payload.text.starts_with(static_cast<char>(rdb::plain_encoding(rdb::Kind::kStream)));
+    if (is_stream && target.has_sent_idempotency()) {
+      on_loss_(loss_of(command,
+                       "the stream arrives without any message IDs of XADD IDMP and limits of "
+                       "XCFGSET; rewrite the file with BGREWRITEAOF first"));
+    }
     if (!is_stream || !restore(request, command)) {
       target.send(request, report_if_refused(command));
     }

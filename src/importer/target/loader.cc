@@ -26,6 +26,11 @@ Bytes groups_payload(const std::vector<rdb::Group>& groups) {
 
 }  // namespace
 
+bool has_limits(const rdb::Producers& producers) {
+  return producers.max_seconds != rdb::Producers::kDefaultLimit ||
+         producers.max_messages != rdb::Producers::kDefaultLimit;
+}
+
 Result<void> Loader::load(const Dataset& dataset,
                           const std::function<bool(const rdb::Key&)>& is_wanted) {
   Bytes next_tag;
@@ -187,12 +192,10 @@ Result<void> Loader::write_stream(const rdb::Key& key) {
     return tl::unexpected(producers.error());
   }
   const auto& state = key.info.stream;
-  const bool has_limits = producers->max_seconds != rdb::Producers::kDefaultLimit ||
-                          producers->max_messages != rdb::Producers::kDefaultLimit;
-  if (!state.groups.empty() || key.info.elements == 0 || has_limits) {
+  if (!state.groups.empty() || key.info.elements == 0 || has_limits(*producers)) {
     send(key, {"RESTORE", key.name, "0", groups_payload(state.groups)});
   }
-  if (has_limits) {
+  if (has_limits(*producers)) {
     send(key, {"XCFGSET", key.name, "IDMP-DURATION", std::to_string(producers->max_seconds),
                "IDMP-MAXSIZE", std::to_string(producers->max_messages)});
   }

@@ -14,6 +14,9 @@
 
 namespace kvorum::app::importer {
 
+// Whether XCFGSET has changed a default.
+bool has_limits(const rdb::Producers& producers);
+
 class Loader {
  public:
   struct Counts {

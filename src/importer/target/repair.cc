@@ -8,14 +8,29 @@
 #include "importer/target/verifier.h"
 
 namespace kvorum::app::importer {
+namespace {
+
+// The verifier cannot read this state from the target, so such a stream is always rewritten.
+bool has_idempotency(const rdb::Key& key) {
+  if (key.info.kind != rdb::Kind::kStream) {
+    return false;
+  }
+  const auto producers = rdb::read_producers(key.value, {.accepts_obsolete = true});
+  return producers && (!producers->messages.empty() || has_limits(*producers));
+}
+
+}  // namespace
 
 Result<std::uint64_t> repair(const Dataset& dataset, Target& target, const TargetInfo& info,
                              Console& console) {
   std::vector<std::uint64_t> known;
   std::unordered_set<std::uint64_t> differing;
   std::uint64_t surplus = 0;
-  const auto note_key = [&known](const rdb::Key& key) {
+  const auto note_key = [&](const rdb::Key& key) {
     known.push_back(key_hash(key.database, key.name));
+    if (has_idempotency(key)) {
+      differing.insert(known.back());
+    }
     return Result<void>();
   };
   const auto note_difference = [&differing](std::uint64_t database, ByteView key) {

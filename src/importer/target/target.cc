@@ -7,6 +7,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/checksum.h"
 #include "base/parse.h"
 #include "client/error_reply.h"
@@ -57,6 +58,14 @@ Result<client::Connection> connect_for_current_reads(const client::Endpoint& end
     }
   }
   return connection;
+}
+
+bool sets_idempotency(Arguments request) {
+  const auto is_option = [](ByteView word) {
+    return same_word(word, "IDMP") || same_word(word, "IDMPAUTO");
+  };
+  return same_word(request[0], "XCFGSET") || same_word(request[0], "XIDMPRECORD") ||
+         (same_word(request[0], "XADD") && std::ranges::any_of(request, is_option));
 }
 
 }  // namespace
@@ -178,6 +187,7 @@ std::optional<client::Connection> Target::connect_again() const {
 }
 
 void Target::send(Arguments request, OnReply on_reply) {
+  has_sent_idempotency_ = has_sent_idempotency_ || sets_idempotency(request);
   enqueue(request, std::move(on_reply), false);
 }
 

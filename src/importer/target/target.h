@@ -51,6 +51,9 @@ class Target {
   Result<wire::Reply> call(std::initializer_list<ByteView> request);
   // Of the selected database.
   Result<std::uint64_t> count_keys();
+  // Whether any stream may have got message IDs of XADD IDMP or limits of XCFGSET, which no command
+  // reads back.
+  bool has_sent_idempotency() const { return has_sent_idempotency_; }
   const Result<void>& status() const { return status_; }
 
   // By the node's clock.
@@ -91,6 +94,7 @@ class Target {
   std::set<std::uint64_t> merging_;
   std::optional<std::uint64_t> ordered_;
   bool writes_at_quorum_ = false;
+  bool has_sent_idempotency_ = false;
   std::int64_t clock_offset_ms_ = 0;
   std::optional<std::chrono::steady_clock::time_point> timing_out_since_;
 };

@@ -74,6 +74,15 @@ class AppendOnlyFiles(ImportTest):
         self.assertEqual(self.kvorum.ask("PEXPIRETIME", "base"), future)
         self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"), [future, -2])
 
+    def test_fields_of_a_hash_that_shrinks_at_the_activation_get_their_own_deadlines(self):
+        future, kept = 1 << 42, [f"kept{i}" for i in range(20)]
+        fields = {**{f"gone{i}": 1000 for i in range(3000)}, **dict.fromkeys(kept, future)}
+        self.file.write_bytes(aof(*(f"HSETEX h PXAT {deadline} FIELDS 1 {field} v"
+                                    for field, deadline in fields.items())))
+        self.expect(0, "Replayed", self.file)
+        self.assertEqual(self.kvorum.ask("HLEN", "h"), 20)
+        self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "h", "FIELDS", 20, *kept), [future] * 20)
+
     def test_the_retry_of_an_idempotent_message_adds_no_entry(self):
         entry = f"{1 << 42}-0"
         self.file.write_bytes(aof(f"XADD s IDMP p m {entry} f v", "XADD s IDMP p m * f v",
@@ -81,6 +90,15 @@ class AppendOnlyFiles(ImportTest):
         self.expect(0, "Replayed", self.file)
         self.assertEqual(self.kvorum.ask("XADD", "s", "IDMP", "p", "m", "*", "f", "v"), entry)
         self.assertEqual([self.kvorum.ask("XLEN", key) for key in ("s", "old")], [1, 1])
+
+    def test_a_stream_that_changes_its_database_is_listed_if_it_may_lose_state(self):
+        self.file.write_bytes(aof("XADD s 1-0 f v", "XGROUP CREATE s g 0", "MOVE s 2"))
+        self.expect(0, "Replayed 3 writes", self.file)
+        for state in ("XADD s IDMP p m 2-0 f v", "XCFGSET s IDMP-MAXSIZE 6"):
+            for command in ("MOVE s 2", "COPY s t DB 2"):
+                self.file.write_bytes(aof("XADD s 1-0 f v", state, command))
+                self.expect(1, f"command {command[:6]}: the stream arrives without", self.file,
+                            "--replace")
 
     def test_a_truncated_tail_is_listed_with_its_transaction(self):
         self.file.write_bytes(aof("MULTI", "INCR n", "EXEC", "MULTI", "INCR n", "EXEC")[:-4])

@@ -367,18 +367,38 @@ class Following(ImportTest):
                                     ("XTRIM", key, "MAXLEN", 5), ("XDEL", key, ids[2], ids[5])])
             return ids
 
+        def expect_messages(database, ids):
+            self.assertEqual(differences(redis.client, self.kvorum), [])
+            redis.ask("SELECT", 0)
+            self.kvorum.ask("SELECT", database)
+            for key, expected in ids.items():
+                self.assertEqual([add(self.kvorum, key, message) for message in range(6)], expected)
+                add(self.kvorum, key, 6)
+                self.assertNotEqual(add(self.kvorum, key, 0), expected[0])
+
         ids = {"before": write("before")}
         process = self.follow(redis, "--verify")
         ids["after"] = write("after")
-        send_all(redis.client, [("COPY", "after", "copy", "DB", 2), ("PEXPIRE", "after", 10**7),
-                                ("COPY", "after", "expiring", "DB", 2)])
         self.assertNotIn("Compared", self.finish(process, 0, "no differences"))
-        self.assertEqual(differences(redis.client, self.kvorum), [])
-        self.kvorum.ask("SELECT", 0)
-        for key, expected in ids.items():
-            self.assertEqual([add(self.kvorum, key, message) for message in range(6)], expected)
-            add(self.kvorum, key, 6)
-            self.assertNotEqual(add(self.kvorum, key, 0), expected[0])
+        expect_messages(0, ids)
+
+        process = self.follow(redis, "--verify", "--replace")
+        send_all(redis.client, [("COPY", "after", "copy", "DB", 2), ("PEXPIRE", "after", 10**7),
+                                ("COPY", "after", "expiring", "DB", 2), ("MOVE", "before", 2)])
+        self.finish(process, 0, "no differences")
+        expect_messages(2, {"before": ids["before"], "copy": ids["after"]})
+
+    def test_the_keys_of_a_killed_import_expire(self):
+        redis = Redis(self)
+        redis.ask("SET", "before", 1, "EX", 3600)
+        process = self.follow(redis)
+        redis.ask("SET", "after", 1, "EX", 3600)
+        wait_for(lambda: self.kvorum.ask("EXISTS", "after"), "the write")
+        process.kill()
+        process.wait()
+        for key in ("before", "after"):
+            self.assertEqual(self.kvorum.ask("PEXPIRETIME", key),
+                             redis.ask("PEXPIRETIME", key) + 86_400_000)
 
     def test_a_restored_field_ttl_is_postponed_until_the_cutover(self):
         redis = Redis(self, program=NEWER_PROGRAM)
@@ -419,7 +439,7 @@ class Following(ImportTest):
             ("HGETEX", "g", "EX", 900, "FIELDS", 1, "x"), ("HGETDEL", "g", "FIELDS", 1, "y"),
             ("RENAME", "g", "renamed")])
         wait_for(lambda: self.kvorum.ask("EXISTS", "renamed"), "the writes")
-        self.assertGreater(self.kvorum.ask("HTTL", "renamed", "FIELDS", 1, "x")[0], 10**10)
+        self.assertGreater(self.kvorum.ask("HTTL", "renamed", "FIELDS", 1, "x")[0], 80_000)
         wait_for(lambda: redis.ask("HLEN", "h") == 3, "a field to expire")
         self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])

@@ -100,11 +100,14 @@ class Servers(unittest.TestCase):
         (self.dir / "links").write_text(f"2 4\n0 h {self.base + 1}\n1 h {self.base}\n")
 
     def start(self, node, *flags):
+        return self.launch(node, "--links", "links", "--unit", "ms", "--node", node, "--verbose",
+                           *flags, KVORUM_W="1")
+
+    def launch(self, node, *arguments, **variables):
         with open(self.dir / f"{node}.log", "w") as log:
             server = subprocess.Popen(
-                [os.path.abspath(BINARY), "server", "--links", "links", "--unit", "ms", "--node",
-                 str(node), "--verbose", *flags], cwd=self.dir, stdout=log, stderr=log,
-                env={**os.environ, "KVORUM_W": "1"})
+                [os.path.abspath(BINARY), "server", *map(str, arguments)], cwd=self.dir, stdout=log,
+                stderr=log, env={**os.environ, **variables})
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
         return server
@@ -138,6 +141,33 @@ class Servers(unittest.TestCase):
         self.assertEqual(self.start(1, "--level", "linearizable").wait(60), 1)
         self.assertIn("create a new cluster", (self.dir / "1.log").read_text())
 
+    def test_arguments_stand_for_flags_and_a_restart_needs_only_the_id(self):
+        (self.dir / "config").write_text(f"0 0\n1 h {self.base + 1}\n2 h {self.base}\n")
+        first = self.launch(1, 1, "eventual", 2, 1)
+        wait_for(lambda: "waits for all 2 servers of config" in (self.dir / "1.log").read_text(),
+                 "the advice")
+        self.launch(2, "--links", "config", "--node", 2, "--level", "eventual", "-W", 2, "-R", 1)
+        self.assertEqual(self.connect().ask("SET", "k", "v"), "OK")
+        first.terminate()
+        first.wait()
+        self.launch(1, 1, KVORUM_FAULTS="false")
+        connection = self.connect()
+        self.assertIn("'w', 2, 'r', 1", str(connection.ask("KV.KEYSPACE", "DESCRIBE", "main")))
+        self.assertEqual(connection.ask("GET", "k"), "v")
+        self.assertIn("fault_injection:0", connection.ask("INFO", "everything"))
+
+    def test_a_majority_can_start_without_the_other_servers(self):
+        self.base = free_base_port(3)
+        (self.dir / "config.json").write_text(json.dumps({
+            "addresses": [f"h:{self.base + i}" for i in range(3)], "delays": [[0] * 3] * 3}))
+        for node in (1, 2):
+            self.launch(node, node, "eventual", 2, 2, "--init", "--without", 3)
+        self.assertEqual(self.connect().ask("SET", "k", "v"), "OK")
+
+    def test_delays_are_refused_if_faults_are_turned_off(self):
+        self.assertEqual(self.launch(1, 1, "--links", "links", KVORUM_FAULTS="false").wait(60), 2)
+        self.assertIn("KVORUM_FAULTS", (self.dir / "1.log").read_text())
+
     def test_the_dump_of_an_ordered_keyspace_has_a_limit(self):
         for node in (1, 2):
             self.start(node, "--level", "linearizability", "-W", "2", "-R", "2")
@@ -160,9 +190,17 @@ class Servers(unittest.TestCase):
         self.connect()
 
     def test_bad_flags_get_one_error(self):
-        for flags, error in (((), "--links needs --node, from 1 to 2"),
-                             (("--node", 3), "--links needs --node, from 1 to 2"),
-                             (("--node", 1, "--level", "one", "-W", 3), "--level: "),
+        for flags, error in (((), "are the nodes 1 to 2"),
+                             (("--node", 3), "are the nodes 1 to 2"),
+                             ((0,), "even if the file counts from 0"),
+                             (("eventual",), "ID: must be a number"),
+                             ((1, "strong"), "'strong' is not a valid default level"),
+                             ((1, "--node", 2), "--node can be given only once"),
+                             (("--node", 1, "--level", "one", "-W", 3), "-W: "),
+                             ((1, "one", 1, 3), "-R: "),
+                             ((1, "one", "-N", 3), "-N: "),
+                             ((1, "linearizable", 2, 3), "-R: "),
+                             ((1, "causal", "--conflict", "lexical"), "--conflict: "),
                              (("--node", 1, "--level", "session"), "ALTER main level=session"),
                              (("--node", 1, "--config", "x"), "excludes")):
             done = run("server", "--links", "links", *flags, cwd=self.dir, check=False)
@@ -173,6 +211,7 @@ class Servers(unittest.TestCase):
         self.assertEqual(done.returncode, 2)
         self.assertIn("excludes", done.stderr)
         self.assertEqual(os.listdir(self.dir), ["links"])
+        self.assertNotIn("session", run("server", "--help").stdout)
 
 
 if __name__ == "__main__":

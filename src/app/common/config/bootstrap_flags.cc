@@ -25,10 +25,9 @@ void add_main_flags(CLI::App* command, MainWords& main) {
                    "Number of partitions (default 1; leaderless 12)")
       ->check(CLI::Range(1u, kMaxPartitions));
   command
-      ->add_option(
-          "--level", main.level,
-          "Default consistency level: linearizable (default), lease, sequential or "
-          "prefix. With eventual, one, session, causal, quorum or all, `main` is leaderless")
+      ->add_option("--level", main.level,
+                   "Default consistency level: linearizable (default), lease, sequential or "
+                   "prefix. With eventual, one, causal, quorum or all, `main` is leaderless")
       ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_main_level);
   command->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);

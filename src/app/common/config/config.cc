@@ -110,21 +110,31 @@ MaybeError read_nodes(Section& top, const std::string& file_name, ClusterConfig&
 // The replica counts must fit the number of nodes.
 void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   MainWords words;
+  const char* blamed = nullptr;  // the key since which the words have been invalid
+  const auto check = [&](const char* key) {
+    if (describe_main(without_implied_quorums(words, nodes), nodes)) {
+      blamed = nullptr;
+    } else if (blamed == nullptr) {
+      blamed = key;
+    }
+  };
   const auto number = [&](const char* key, std::uint32_t most, auto& into) {
     std::uint32_t value = 0;
     top.number(key, 1, most, value);
     into = value == 0 ? into : value;
+    check(key);
   };
   const auto text = [&](const char* key, auto& into) {
     std::string value;
     top.text(key, value);
     into = value.empty() ? into : value;
+    check(key);
   };
+  text("level", words.level);
   number("partitions", kMaxPartitions, words.partitions);
   number("n", Keyspace::kMaxReplicas, words.n);
   number("w", Keyspace::kMaxReplicas, words.w);
   number("r", Keyspace::kMaxReplicas, words.r);
-  text("level", words.level);
   text("conflict", words.conflict);
   text("conditions", words.conditions);
   text("durability", words.durability);
@@ -132,8 +142,7 @@ void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   words = without_implied_quorums(words, nodes);
   auto main = describe_main(words, nodes);
   if (!main) {
-    return top.complain({"level", "n", "w", "r", "conflict", "conditions", "durability"},
-                        main.error().detail);
+    return top.complain({blamed, "level"}, main.error().detail);
   }
   config.main = std::move(*main);
   words.durability = words.durability ? std::optional(durability_word(config.main)) : std::nullopt;

@@ -202,7 +202,7 @@ TEST(Config, ErrorsNameLineAndKey) {
       {with("[[node]]", "heartbeat_ms = 200\n[[node]]"),
        "c.toml:1: election_timeout_ms must be at least twice heartbeat_ms"},
       {with("[[node]]", "w = 3\nlevel = \"one\"\n[[node]]"),
-       "c.toml:3: n=2 w=3 r=1: n must not exceed the 2 nodes, and w and r must not exceed n"},
+       "c.toml:2: n=2 w=3 r=1: n must not exceed the 2 nodes, and w and r must not exceed n"},
       {with("[[node]]", "level = \"one\"\nr = 0\n[[node]]"), "c.toml:3: r must be from 1 to 9"},
       {with("id = 1", "id = 2"), "c.toml: two nodes have the id 2"},
       {with("peer_port = 8002", "peer_port = 7002"), "c.toml: 127.0.0.1:7002 is used twice"},

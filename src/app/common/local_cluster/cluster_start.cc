@@ -291,7 +291,7 @@ Result<void> set_delays(const ClusterDir& dir, const StartPlan& plan) {
 
 Result<ClusterConfig> new_config(const StartOptions& options) {
   ClusterConfig config;
-  const auto nodes = options.nodes.value_or(kDefaultNodes);
+  const auto nodes = options.nodes.value_or(std::max(kDefaultNodes, options.main.n.value_or(0)));
   const auto base = options.base_port.value_or(kDefaultBasePort);
   auto offset = kHttpOffset;
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
