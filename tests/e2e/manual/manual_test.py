@@ -78,7 +78,7 @@ class GuidesWithTheirOwnCluster(unittest.TestCase):
         code, output = reader.run_line(
             reader.localized("kvorum cluster start --databases 1 --detach"))
         self.assertEqual(code, 0, output)
-        self.assertEqual(reader.follow("developing/migrating.md"), 8)
+        self.assertEqual(reader.follow("developing/migrating.md"), 3)
 
 
 class EveryGuide(unittest.TestCase):

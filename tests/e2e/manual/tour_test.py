@@ -23,7 +23,7 @@ class Tutorial(ClusterTest):
         "getting-started/tutorial.md": 25,
         "developing/keyspaces.md": 10,
         "developing/consistency.md": 20,
-        "developing/policies.md": 15,
+        "developing/policies.md": 14,
         "developing/leaderless.md": 3,
         "developing/merging.md": 8,
         "developing/data-types.md": 8,
