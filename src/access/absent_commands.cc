@@ -10,7 +10,7 @@ bool is_absent_command(ByteView name) {
   constexpr ByteView kNames =
       " asking cluster debug failover lolwut migrate move pfdebug pfselftest psync replicaof "
       "restore-asking sentinel shutdown slaveof swapdb "
-      "clusterscan commandlog hotkeys trimslots "
+      "clusterscan commandlog hotkeys trimslots kv.listing "
       "@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk "
       "@array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
       "armget armset arnext arop arring arscan arseek arset "

@@ -13,11 +13,6 @@ namespace {
 Result<void> wrap(Handler wrapper, ByteView word, Wrappers& around) {
   if (wrapper == Handler::kKvReceipt) {
     around.receipt = true;
-  } else if (wrapper == Handler::kKvListing) {
-    if (!same_word(word, "SCAN")) {
-      return fail(ErrorCode::kGeneric, "KV.LISTING goes with SCAN");
-    }
-    around.listing = true;
   } else if (wrapper == Handler::kKvAt) {
     const auto level = parse_level(word);
     if (!level) {

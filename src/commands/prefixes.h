@@ -1,6 +1,4 @@
-// KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest. So does
-// KV.LISTING, which is obsolete now that SCAN honours its level. It remains because the ACL rules
-// of a user may name it.
+// KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT, which stand before a command and may nest.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +17,6 @@ struct Wrappers {
   std::optional<dynamo::Context> context;
   std::optional<std::uint64_t> if_version;  // packed; 0: the row must not be there
   bool receipt = false;
-  bool listing = false;
 };
 
 // A request's arguments. Its wrappers and its name are resolved once, and only on demand.

@@ -86,14 +86,12 @@ Result<void> adapt_to_cluster_port(const Router::Deps& deps, Command& command) {
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
 
 // Whether any one replica of each partition is not enough for a leaderless command.
-bool needs_listing(const Keyspace& keyspace, const Command& command, const Terms& terms,
-                   const Wrappers& around) {
+bool needs_listing(const Keyspace& keyspace, const Command& command, const Terms& terms) {
   const bool has_guarantee =
       terms.met.r > 1 || terms.in_session || share_in(terms) != Share::kCount;
   return is_listing(command.op) &&
          (command.op != Op::kScan || scan_ordinal(command) < keyspace.partitions) &&
-         (around.listing || command.op == Op::kRange ||
-          (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
+         (command.op == Op::kRange || (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
 }
 
 bool asks_for_own_replicas(const Wrappers& around) {
@@ -570,7 +568,7 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
   if (command.op == Op::kFlush) {
     return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
   }
-  if (needs_listing(keyspace, command, terms, around)) {
+  if (needs_listing(keyspace, command, terms)) {
     return std::make_unique<Listing>(deps_.scatter_reads, deps_.operations, terms);
   }
   std::optional<PartitionId> first;  // of several keys the first one's, which a receipt tells of

@@ -26,16 +26,13 @@ TEST(CommandTable, EveryCommandGetsOneReply) {
   }
 }
 
-TEST(CommandTable, KvListingWrapsOnlyScan) {
+TEST(CommandTable, ARuleMayStillNameARemovedCommand) {
   TestCluster cluster(1);
   cluster.wait_leader();
   cluster.run_for(2s);
-  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
-  EXPECT_EQ(cluster.ask(1, "KV.LISTING SCAN 0"), cluster.ask(1, "SCAN 0"));
-  EXPECT_EQ(cluster.ask(1, "KV.LISTING GET k"), "-ERR KV.LISTING goes with SCAN");
-  for (const auto* line : {"KV.LISTING", "KV.LISTING SCAN", "KV.ONCE 1 1 KV.LISTING SCAN 0"}) {
-    EXPECT_TRUE(cluster.ask(1, line).starts_with("-ERR")) << line;
-  }
+  EXPECT_TRUE(cluster.ask(1, "KV.LISTING SCAN 0").starts_with("-ERR unknown command"));
+  EXPECT_EQ(cluster.ask(1, "ACL SETUSER u on nopass +scan +kv.listing"), "OK");
+  EXPECT_EQ(cluster.ask(1, "ACL DRYRUN u SCAN 0"), "OK");
 }
 
 }  // namespace

@@ -193,14 +193,14 @@ TEST_F(NodeCommands, ABadSubcommandAbortsATransaction) {
                           "-ERR Command not allowed inside a transaction: 'save'", "OK", "nil"));
 }
 
-TEST_F(NodeCommands, EveryStepFindsTheCommandInsideAListing) {
+TEST_F(NodeCommands, EveryStepFindsTheCommandInsideAPrefix) {
   TestClient monitor(cluster_, follower_, "main");
   ASSERT_EQ(monitor.ask("MONITOR"), "OK");
-  EXPECT_THAT(client_.packet({"MULTI", "KV.LISTING SCAN 0"}), ElementsAre("OK", "QUEUED"));
+  EXPECT_THAT(client_.packet({"MULTI", "KV.AT linearizable SCAN 0"}), ElementsAre("OK", "QUEUED"));
   EXPECT_THAT(monitor.last(), EndsWith(R"("SCAN" "0")"));
   client_.packet({"DISCARD", "CLIENT PAUSE 500"});
   const auto began = cluster_.now().mono;
-  EXPECT_THAT(client_.ask("KV.LISTING SCAN 0"), StartsWith("["));
+  EXPECT_THAT(client_.ask("KV.AT linearizable SCAN 0"), StartsWith("["));
   EXPECT_GE(cluster_.now().mono - began, 400ms);
 }
 

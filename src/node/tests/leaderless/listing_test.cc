@@ -30,7 +30,7 @@ TEST(ListingTest, AReplicaThatFreezesBeforeTheScanIsReplaced) {
   std::string pages;
   std::string cursor = "0";
   do {
-    const auto page = client.ask("KV.AT quorum KV.LISTING SCAN " + cursor + " COUNT 100");
+    const auto page = client.ask("KV.AT quorum SCAN " + cursor + " COUNT 100");
     ASSERT_THAT(page, testing::StartsWith("[\""));
     cursor = page.substr(2, page.find('"', 2) - 2);
     pages += page;
