@@ -17,6 +17,11 @@ struct Wrappers {
   std::optional<dynamo::Context> context;
   std::optional<std::uint64_t> if_version;  // packed; 0: the row must not be there
   bool receipt = false;
+
+  // For commands that inspect replicas.
+  bool asks_for_own_replicas() const {
+    return level && (level->kind == LevelKind::kEventual || level->kind == LevelKind::kPrefix);
+  }
 };
 
 // A request's arguments. Its wrappers and its name are resolved once, and only on demand.

@@ -1,6 +1,5 @@
 #include "node/dispatch/router.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -15,11 +14,7 @@
 #include "model/levels/level.h"
 #include "model/transaction.h"
 #include "node/base/session/walk.h"
-#include "node/dispatch/feed_commands.h"
 #include "node/features/blocking/commands.h"
-#include "node/replication/leaderless/leaderless.h"
-#include "node/replication/leaderless/leaderless_reply.h"
-#include "node/replication/leaderless/merge_commands.h"
 #include "node/replication/query/listing.h"
 #include "node/replication/scripts/no_cluster.h"
 
@@ -84,20 +79,6 @@ Result<void> adapt_to_cluster_port(const Router::Deps& deps, Command& command) {
 }
 
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
-
-// Whether any one replica of each partition is not enough for a leaderless command.
-bool needs_listing(const Keyspace& keyspace, const Command& command, const Terms& terms) {
-  const bool has_guarantee =
-      terms.met.r > 1 || terms.in_session || share_in(terms) != Share::kCount;
-  return is_listing(command.op) &&
-         (command.op != Op::kScan || scan_ordinal(command) < keyspace.partitions) &&
-         (command.op == Op::kRange || (has_guarantee && !KVORUM_MUTANT(kListOneReplica)));
-}
-
-bool asks_for_own_replicas(const Wrappers& around) {
-  return around.level &&
-         (around.level->kind == LevelKind::kEventual || around.level->kind == LevelKind::kPrefix);
-}
 
 }  // namespace
 
@@ -164,6 +145,9 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
     return tl::unexpected(std::move(chosen.error()));
   }
   if (keyspace->leaderless()) {
+    if (auto admitted = admit(session, command); !admitted) {
+      return tl::unexpected(std::move(admitted.error()));
+    }
     return route_leaderless(session, *keyspace, command, terms, around, std::move(mixed));
   }
   if (around.context) {
@@ -178,112 +162,8 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   return make(session, *keyspace, command, terms, route);
 }
 
-inline bool Router::has_replica(const Keyspace& keyspace, PartitionId id) const {
-  return !keyspace.is_placed() || takes_requests(deps_.ordered_writes.partitions.find(id));
-}
-
-inline RouteFacts Router::facts_of(const Session& session, const Keyspace& keyspace,
-                                   const Command& command, PartitionId id) const {
-  RouteFacts facts{.extent = may_block(command) ? Extent::kBlocking : Extent::kOnePartition,
-                   .is_placed = keyspace.is_placed(),
-                   .has_partition_scope = keyspace.partition_scope,
-                   .on_cluster_port = session.door == Door::kCluster,
-                   .has_keys = true};
-  if (facts.on_cluster_port) {
-    const auto owner = deps_.port.slots().owner(id);
-    facts.has_other_owner = owner && owner != deps_.forwarded.runtime.self();
-    facts.reads_replica = session.client.reads_replicas && !is_write(command.op);
-    if (facts.reads_replica) {
-      facts.has_replica = deps_.port.slots().has_replica(id);
-      facts.may_forward = !facts.has_replica && deps_.port.may_forward(session, command.op, id);
-    }
-  } else {
-    facts.has_replica = has_replica(keyspace, id);
-    facts.is_pipelined =
-        keyspace.partitions > 1 && !session.queue.empty() && !session.pubsub.tracking.on;
-  }
-  return facts;
-}
-
-Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Command& command,
-                            Route& route) const {
-  const auto spread = spread_of(keyspace, command);
-  if (!spread) {
-    return tl::unexpected(spread.error());
-  }
-  const auto slot = spread->slot.value_or(Slot());
-  route.partition = keyspace.partition_of(slot);
-  auto facts = facts_of(session, keyspace, command, route.partition);
-  facts.has_keys = spread->slot && command.op != Op::kScan;
-  if (spread->crosses) {
-    facts.extent = command.op == Op::kWatch          ? Extent::kWatched
-                   : is_divisible(keyspace, command) ? Extent::kDivisible
-                                                     : Extent::kIndivisible;
-  } else if (command.op == Op::kWatch && (facts.is_placed || facts.has_partition_scope)) {
-    route.only = {route.partition};
-  } else if (!facts.has_keys || command.op == Op::kSearch) {
-    if (auto widened = widen(session, keyspace, command, facts, route); !widened) {
-      return widened;
-    }
-  }
-  route.extent = facts.extent;
-  route.destination = choose_destination(facts);
-  return route.destination == Destination::kRedirect ? deps_.port.check_owner(session, slot)
-                                                     : Result<void>();
-}
-
-Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrappers& around,
-                                           Route& route) const {
-  std::vector<PartitionId> own;
-  for (const auto id : partitions_of(keyspace)) {
-    const auto* const replica = deps_.ordered_writes.partitions.find(id);
-    if (replica != nullptr && replica->integrity().quarantined()) {
-      return tl::unexpected(Quarantine::refusal(*replica));
-    }
-    if (takes_requests(replica)) {
-      own.push_back(id);
-    }
-  }
-  if (!own.empty() && asks_for_own_replicas(around)) {
-    route.destination = Destination::kLocal;
-    route.only = std::move(own);
-  }
-  return {};
-}
-
-Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Command& command,
-                           RouteFacts& facts, Route& route) const {
-  const auto op = command.op;
-  const bool needs_no_replica = op == Op::kSearch || changes_scripts(op);
-  facts.extent = needs_no_replica        ? Extent::kThisNode
-                 : covers_everything(op) ? Extent::kAllPartitions
-                                         : facts.extent;
-  facts.on_cluster_port &= op != Op::kFeedInfo && op != Op::kRange;  // any node covers all slots
-  if (facts.on_cluster_port && !facts.has_keys) {
-    facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
-    return deps_.port.own_partitions(session, command).map([&](std::vector<PartitionId>&& own) {
-      facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
-      facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
-      route.partition = facts.may_forward ? own.front() : route.partition;
-      // Only running a script shows which slot a redirect would have to name. Tracking needs no
-      // replica here, because it covers only declared keys.
-      facts.may_forward |= is_script(command) || is_transaction(op);
-      route.only = std::move(own);
-    });
-  }
-  if (needs_no_replica || !covers_everything(op)) {
-    return {};
-  }
-  const auto& metadata = deps_.forwarded.cluster.metadata;
-  facts.has_replica = std::ranges::all_of(
-      covered_partitions(metadata.keyspaces(), keyspace, command),
-      [&](PartitionId id) { return has_replica(*metadata.keyspace_of(id), id); });
-  return {};
-}
-
-inline Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace,
-                                       const Command& command, Terms& terms,
-                                       const Route& route) const {
+Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace,
+                                const Command& command, Terms& terms, const Route& route) const {
   if (route.destination == Destination::kCrossSlot) {
     return cross_slot(session.door != Door::kCluster && route.extent == Extent::kDivisible);
   }
@@ -309,67 +189,6 @@ Result<void> Router::check_queued(Session& session, Command& command) const {
     session.transaction.redirect = std::make_unique<Error>(chosen.error());
   }
   return route.destination == Destination::kCrossSlot ? cross_slot() : chosen;
-}
-
-Result<RequestPtr> Router::route_again(const Session& session, const Request& old,
-                                       Command& command) const {
-  const bool on_cluster_port = session.door == Door::kCluster;
-  if (on_cluster_port && !(old.may_redirect && old.redirect)) {  // the client chooses the node
-    if (!old.redirect) {
-      return nullptr;
-    }
-    const auto owner = deps_.port.check_owner(session, *old.redirect);
-    return tl::unexpected(owner ? no_owner() : owner.error());
-  }
-  const auto* keyspace = deps_.keyspaces.of(session);
-  auto terms = static_cast<const DataRequest&>(old).terms();
-  if (keyspace == nullptr || !keyspace->has(terms.partition)) {
-    return tl::unexpected(deps_.keyspaces.missing());
-  }
-  command = decoded(old.saved_command);
-  if (old.redirect) {
-    terms.partition = keyspace->partition_of(*old.redirect);
-    command.flags &= ~std::uint32_t{kMayRedirect};
-    if (on_cluster_port) {
-      return route_to_owner(session, *keyspace, command, terms, *old.redirect);
-    }
-  }
-  if (command.op != Op::kWatch && !covers_everything(command.op)) {
-    return route_in(session, *keyspace, command, terms);
-  }
-  Route route;
-  return choose(session, *keyspace, command, route).and_then([&] {
-    return make(session, *keyspace, command, terms, route);
-  });
-}
-
-Result<RequestPtr> Router::route_to_owner(const Session& session, const Keyspace& keyspace,
-                                          const Command& script, const Terms& terms,
-                                          Slot slot) const {
-  // A KV.ONCE write always begins in the first partition, so the owner might send it back.
-  const auto facts = facts_of(session, keyspace, script, terms.partition);
-  if (!is_once(script.op) && choose_destination(facts) == Destination::kRedirect) {
-    if (auto owned = deps_.port.check_owner(session, slot); !owned) {
-      return tl::unexpected(std::move(owned.error()));
-    }
-  }
-  return has_replica(keyspace, terms.partition)
-             ? route_here(session, script, terms)
-             : make_forwarded(keyspace, script, terms, facts.extent);
-}
-
-Result<RequestPtr> Router::route_in(const Session& session, const Keyspace& keyspace,
-                                    const Command& command, const Terms& terms) const {
-  const auto facts = facts_of(session, keyspace, command, terms.partition);
-  return choose_destination(facts) == Destination::kLane
-             ? make_forwarded(keyspace, command, terms, facts.extent)
-             : route_here(session, command, terms);
-}
-
-Result<RequestPtr> Router::route_here(const Session& session, const Command& command,
-                                      Terms terms) const {
-  const PartitionId only[] = {terms.partition};
-  return make_local(session, *deps_.keyspaces.of(session), command, terms, only);
 }
 
 RequestPtr Router::route_plain(const Session& session, const Command& command) const {
@@ -426,21 +245,6 @@ inline RequestPtr Router::make_plain(const Session& session, const Keyspace& key
                     : make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, *target);
   made->takes_local_lane = in_lane;
   return made;
-}
-
-Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,
-                                    const Command& command, bool with_receipt) const {
-  const auto* keyspace = deps_.keyspaces.of(session);
-  if (keyspace == nullptr) {
-    return tl::unexpected(deps_.keyspaces.missing());
-  }
-  Terms terms;
-  terms.met = Level{.kind = LevelKind::kLinearizable};
-  terms.partition = slot ? keyspace->partition_of(*slot) : keyspace->first_partition;
-  terms.with_receipt = with_receipt;
-  return deps_.quarantine.check(kMetaPartition).and_then([&] {
-    return route_in(session, *keyspace, command, terms);
-  });
 }
 
 Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Command& command,
@@ -527,65 +331,6 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
                                    : Scope::kPartition;
   return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, **target, scope,
                                    std::move(*covered));
-}
-
-Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspace& keyspace,
-                                            const Command& command, Terms& terms,
-                                            const Wrappers& around,
-                                            std::unique_ptr<KeyLevels> mixed) const {
-  if (auto admitted = admit(session, command); !admitted) {
-    return tl::unexpected(std::move(admitted.error()));
-  }
-  terms.merges = keyspace.conflict == Conflict::kMerge;
-  auto needed = terms.merges ? check_merge(command, merge_features(keyspace))
-                             : check_leaderless(command).map([] { return MergeFeatures::kBasic; });
-  if (!needed) {
-    return tl::unexpected(std::move(needed.error()));
-  }
-  if (*needed != MergeFeatures::kBasic) {
-    terms.decides_locally = *needed == MergeFeatures::kLocalConditions;
-    terms.has_blocks =
-        is_transaction(command.op) || is_script(command) || is_script_lookup(command);
-    if (command.op == Op::kLoadScript ? deps_.scripts.cache.prepare_load(command.args[0])
-                                      : changes_scripts(command.op)) {
-      terms.met = Level{};
-      terms.partition = keyspace.first_partition;
-      return make_script_change(session, terms);
-    }
-  }
-  if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
-    return tl::unexpected(std::move(sure.error()));
-  }
-  if (around.context && terms.merges) {
-    return fail(ErrorCode::kRefused,
-                "with conflict=merge, a write replaces what its replica has seen: instead of "
-                "KV.CONTEXT, use the level session");
-  }
-  if (around.context && command.op != Op::kSet &&
-      (command.op != Op::kDel || command.args.size() != 1)) {
-    return fail(ErrorCode::kGeneric, "KV.CONTEXT applies only to SET, or to DEL of one key");
-  }
-  if (command.op == Op::kFlush) {
-    return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
-  }
-  if (needs_listing(keyspace, command, terms)) {
-    return std::make_unique<Listing>(deps_.scatter_reads, deps_.operations, terms);
-  }
-  std::optional<PartitionId> first;  // of several keys the first one's, which a receipt tells of
-  each_key(command,
-           [&](ByteView key) { first = first ? first : keyspace.partition_of(slot_of(key)); });
-  terms.partition = first.value_or(keyspace.first_partition);
-  if ((!first && !terms.has_blocks) || command.op == Op::kSearch) {
-    const auto inspection = asks_for_own_replicas(around) || session.door == Door::kCluster
-                                ? ScatterRead::Inspection::kOwnIfAny
-                                : ScatterRead::Inspection::kAll;
-    return std::make_unique<ScatterRead>(deps_.scatter_reads, terms, inspection);
-  }
-  auto made =
-      make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
-                                       std::optional(around.context), std::move(mixed));
-  each_key(command, [&](ByteView key) { static_cast<LeaderlessOperation&>(*made).add_key(key); });
-  return made;
 }
 
 }  // namespace kvorum::node
