@@ -421,6 +421,7 @@ bool Machine::load_record(const Record& record) {
   s.log_time = record.log_time;
   s.table.set_clock_offset(record.clock_offset);
   s.versions = VersionCounter(s.partition, record.timed_version);
+  s.table.set_exact_feed_positions(record.timed_version != Version());
   s.cluster_version = record.cluster_version;
   s.has_stored_digest = record.digest.has_value();
   return s.table.is_loaded();

@@ -71,6 +71,8 @@ void Machine::apply(const Entry& entry, Observer& observer) {
     state_->apply_runs(*entry.payload, entry.index, observer);
   }
   table.collect_touched_keys(false);
+  // Between entries, so that a trial and its entry agree.
+  table.set_exact_feed_positions(state_->versions.timed() != Version());
 }
 
 void Machine::pass_over(const Entry& entry) {

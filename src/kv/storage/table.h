@@ -192,6 +192,10 @@ class Table {
   const std::shared_ptr<const Feed>& feed() const { return feed_; }
   void set_feed(std::shared_ptr<const Feed> feed) { feed_ = std::move(feed); }
   bool is_feed(ByteView key) const { return feed_ != nullptr && feed_->key == key; }
+  // True after the partition's first entry of cluster version 21. A feed then records its last
+  // trimmed entry, and gives no entry the sequence number 0.
+  bool has_exact_feed_positions() const { return has_exact_feed_positions_; }
+  void set_exact_feed_positions(bool is_on) { has_exact_feed_positions_ = is_on; }
   // While it is on, the keys that the feed covers are added to touched_keys() before they change.
   void collect_touched_keys(bool on) { collects_touched_keys_ = on; }
   TouchedKeys& touched_keys() { return touched_keys_; }
@@ -308,6 +312,7 @@ class Table {
   KeyListener* listener_ = nullptr;
   std::shared_ptr<const Feed> feed_;
   bool collects_touched_keys_ = false;
+  bool has_exact_feed_positions_ = false;
   TouchedKeys touched_keys_;
   mutable MemoryScope* memory_scope_ = nullptr;
   mutable MemoryObserver* memory_observer_ = nullptr;

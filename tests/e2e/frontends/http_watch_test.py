@@ -144,7 +144,7 @@ class Watches(WatchTest):
     def test_a_position_that_the_feed_lacks_gets_410(self):
         for _ in range(10):
             self.cluster.ask(1, "SET", "k", "v" * 1000)
-        for position in (self.position, f"{1 << 50}-0"):
+        for position in (self.position, f"{1 << 50}-1"):
             answer = self.ask(2, "GET", f"/v1/watch?feed=changes&after={position}&wait_ms=0")
             self.assertEqual((answer.status, answer.json()["code"]), (410, "GAP"))
 

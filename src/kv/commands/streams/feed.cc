@@ -36,7 +36,8 @@ class FeedAppender {
         stream_(table.change(spot_)),
         version_(version),
         first_id_{static_cast<std::uint64_t>(table.clock_offset().to_system(now).value()),
-                  epoch() * kFeedEpochSize} {}
+                  std::max<std::uint64_t>(epoch() * kFeedEpochSize,
+                                          table.has_exact_feed_positions() ? 1 : 0)} {}
   ~FeedAppender() { table_.changed(spot_, version_); }
   FeedAppender(const FeedAppender&) = delete;
   FeedAppender& operator=(const FeedAppender&) = delete;
@@ -83,9 +84,15 @@ class FeedAppender {
         most = middle;
       }
     }
-    if (count > 0) {
-      stream_.erase_oldest(count);
+    if (count == 0) {
+      return;
     }
+    if (table_.has_exact_feed_positions()) {
+      StreamId trimmed;
+      stream_.each({count - 1, count}, [&](const StreamEntry& entry) { trimmed = entry.id; });
+      stream_.set_history(stream_.header().last_id, trimmed, stream_.header().entries_added);
+    }
+    stream_.erase_oldest(count);
   }
 
   Table& table_;

@@ -439,6 +439,7 @@ TEST_F(ChangeFeed, TrimsAlikeOnAllReplicasAndKeepsTheNewestEntry) {
   EXPECT_GT(smallest, kLimit - (66 << 10));
   run(Spec{Op::kSet, {Bytes(kLimit, 'k'), "v"}});
   EXPECT_EQ(stream(leader_).size(), 1U);
+  EXPECT_EQ(stream(leader_).header().max_deleted_id, kMinStreamId) << "before cluster version 21";
 }
 
 TEST_F(ChangeFeed, AReaderThatHasMissedEntriesGetsAGap) {
@@ -462,7 +463,7 @@ TEST_F(ChangeFeed, AReaderThatHasMissedEntriesGetsAGap) {
   run("XGROUP SETID changes g $");
   run("SET next 1");
   EXPECT_THAT(run("XREADGROUP GROUP g me STREAMS changes >"), HasSubstr("next"));
-  auto ahead = cmd_of("XREAD STREAMS changes 2000000-0");
+  auto ahead = cmd_of("XREAD STREAMS changes 2000000-1");
   EXPECT_EQ(run(ahead), "nil");  // as on a replica that lags
   ahead.flags |= kConfirmed;
   EXPECT_THAT(run(ahead), StartsWith("-GAP"));

@@ -188,12 +188,14 @@ Stream append_entry(const CallStep& step, const StreamEntry& entry,
 }
 
 // A reader continues with "(" before its last ID, or with the ID that follows it.
-bool has_range_gap(const CallStep& step, ByteView start, IdRange range) {
+bool has_range_gap(const CallStep& step, const Stream& stream, ByteView start, IdRange range) {
   const auto lacks = [&](StreamId id) {
-    return has_feed_gap(step.table, step.arg(0), {id, start}, FeedReader::kUnconfirmed, range.last);
+    return has_feed_gap(step.table, step.arg(0), id, FeedReader::kUnconfirmed, range.last);
   };
   return step.table.is_feed(step.arg(0)) && range.first <= range.last &&
-         lacks(range.first.previous()) && (start.starts_with('(') || lacks(range.first));
+         lacks(range.first.previous()) &&
+         (start.starts_with('(') || range.first == stream.header().max_deleted_id ||
+          lacks(range.first));
 }
 
 void reply_range(const CallStep& step, bool reversed) {
@@ -216,7 +218,7 @@ void reply_range(const CallStep& step, bool reversed) {
   }
   auto positions = stream->entries(*range);
   const bool reaches_start = !reversed || *count > positions.size();
-  if (reaches_start && has_range_gap(step, step.arg(reversed ? 2 : 1), *range)) {
+  if (reaches_start && has_range_gap(step, *stream, step.arg(reversed ? 2 : 1), *range)) {
     return refuse(step, ErrorCode::kGap);
   }
   positions = reversed ? Span{positions.end - std::min(*count, positions.size()), positions.end}

@@ -54,6 +54,9 @@ bool has_group_gap(const CallStep& step, const Stream& feed, StreamId position) 
   if (legacy::has_first_feed_rules(step.command)) {
     return position <= feed.header().last_id && !feed.find(position);
   }
+  if (const auto trimmed = feed.header().max_deleted_id; trimmed != kMinStreamId) {
+    return position < trimmed;
+  }
   // The ID just before an untrimmed feed is from before a flush.
   return position < (is_trimmed ? feed.first_id().previous() : feed.first_id());
 }
@@ -67,7 +70,7 @@ Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const
   if (!group) {
     const auto reader =
         step.command.has(kConfirmed) ? FeedReader::kConfirmed : FeedReader::kUnconfirmed;
-    has_gap = id != "+" && has_feed_gap(step.table, source.key, {source.after, id}, reader);
+    has_gap = id != "+" && has_feed_gap(step.table, source.key, source.after, reader);
   } else if (wants_new) {
     has_gap = has_group_gap(step, feed, group->last_delivered) && !KVORUM_MUTANT(kSilentTrim);
   }

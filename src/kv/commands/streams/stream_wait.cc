@@ -41,12 +41,13 @@ Result<std::int64_t> parse_claim_idle_ms(ByteView text, bool grouped) {
   return *ms;
 }
 
-// 0-0 if there is no such entry.
+// Of a feed's entries, including the last trimmed one. 0-0 if there is no such entry.
 StreamId newest_id_up_to(const Stream& stream, StreamId id) {
   auto newest = stream.header().newest_id;
   if (id < newest) {
     const auto older = stream.entries({kMinStreamId, id});
-    newest = kMinStreamId;
+    const auto trimmed = stream.header().max_deleted_id;
+    newest = trimmed <= id ? trimmed : kMinStreamId;
     if (older.size() > 0) {
       stream.each({older.end - 1, older.end}, [&](const StreamEntry& entry) { newest = entry.id; });
     }
@@ -137,22 +138,22 @@ bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   return stream && stream->header().newest_id > id;
 }
 
-bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,
+bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader,
                   StreamId end) {
   const auto feed = table.is_feed(key) ? stream_at(table, key) : std::nullopt;
-  const auto id = position.id;
-  if (!feed || id == kMinStreamId || id == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
+  if (!feed || position == kMinStreamId || position == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
     return false;
   }
-  if (id > feed->header().last_id) {
-    return reader == FeedReader::kConfirmed && !position.is_time;
+  const bool is_time = position.seq == 0 || position.seq == UINT64_MAX;
+  if (position > feed->header().last_id) {
+    return reader == FeedReader::kConfirmed && !is_time;
   }
-  const auto seen = newest_id_up_to(*feed, id);
+  const auto seen = newest_id_up_to(*feed, position);
   // An ID between two entries was lost with the data that a restore has replaced.
-  if (seen == kMinStreamId || (seen != id && !position.is_time)) {
+  if (seen == kMinStreamId || (seen != position && !is_time)) {
     return true;
   }
-  return feed_epoch(seen) != feed_epoch(newest_id_up_to(*feed, std::max(id, end)));
+  return feed_epoch(seen) != feed_epoch(newest_id_up_to(*feed, std::max(position, end)));
 }
 
 bool claims_trimmed(const Table& table, ByteView key, const Command& command) {

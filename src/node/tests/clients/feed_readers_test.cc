@@ -179,6 +179,58 @@ TEST_F(FeedReaders, RangesReportATrim) {
   EXPECT_THAT(feed_entries(run("XRANGE changes " + first + " " + first)), SizeIs(1));
 }
 
+TEST_F(FeedReaders, ATrimThatEndsAtAPositionIsNoGap) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes MAXBYTES 1kb");
+  expect_ok("SET missed v");
+  const auto behind = last_id();
+  cluster->run_for(100ms);
+  expect_ok("SET seen v");
+  const auto id = last_id();
+  expect_ok("XGROUP CREATE changes behind " + behind);
+  expect_ok("XGROUP CREATE changes g $");
+  const auto reader = blocked_in(follower(), wait_after(id));
+  const std::string key(1024, 'k');  // its entry displaces all others
+  expect_ok("SET " + key + " v");
+  EXPECT_THAT(feed_events(await(reader)), ElementsAre("put " + key));
+  restart_all();
+  ASSERT_THAT(events(), SizeIs(1));
+  for (const auto& line :
+       {read_after(id), read_after(time_of(id, 1)), "XRANGE changes (" + id + " +",
+        std::string("XREADGROUP GROUP g one STREAMS changes >")}) {
+    EXPECT_THAT(feed_events(run(line)), ElementsAre("put " + key)) << line;
+  }
+  for (const auto& line :
+       {read_after(behind), read_after(time_of(id, 0)), "XRANGE changes " + id + " +",
+        std::string("XREADGROUP GROUP behind one STREAMS changes >")}) {
+    EXPECT_THAT(run(line), StartsWith("-GAP")) << line;
+  }
+  expect_equal_replicas();
+  expect_ok("FLUSHDB");
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+}
+
+TEST_F(FeedReaders, ATimeMayBeWrittenAsAnId) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  const auto since = time_of(last_id(), 50) + "-0";
+  cluster->run_for(100ms);
+  const auto reader = blocked_in(follower(), wait_after(since));
+  expect_ok("SET next v");
+  EXPECT_THAT(last_id(), testing::EndsWith("-1")) << "no entry looks like a time";
+  for (const auto& reply :
+       {await(reader), run(read_after(since)), run(read_after(time_of(last_id(), 0) + "-0")),
+        run("XRANGE changes " + since + " +"), run("XRANGE changes (" + since + " +")}) {
+    EXPECT_THAT(feed_events(reply), ElementsAre("put next")) << reply;
+  }
+  restore(download(1));
+  EXPECT_THAT(run(read_after(since)), StartsWith("-GAP"));
+  const auto later = time_of(last_id(), 50) + "-0";
+  cluster->run_for(100ms);
+  expect_ok("SET later v");
+  EXPECT_THAT(feed_events(run(read_after(later))), ElementsAre("put later"));
+}
+
 TEST_F(FeedReaders, ATimeIsAPosition) {
   start_single();
   expect_ok("KV.FEED CREATE changes");
