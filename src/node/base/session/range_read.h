@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "base/keys/key_range.h"
+#include "base/time.h"
 #include "model/command.h"
 #include "node/base/version.h"
 
@@ -36,6 +37,8 @@ class RangeReader {
   // Reads the partitions whose indexes have the range, and starts indexes for the others. Returns
   // true once all are read. Otherwise `conn` is woken when another can be.
   virtual bool read(RangeRead& read, ConnId conn) = 0;
+  // When the building of an index last advanced.
+  virtual Instant progressed_at() const = 0;
 };
 
 }  // namespace kvorum::node

@@ -92,6 +92,7 @@ void Indexer::build() {
     const auto* const partition = partitions_.find(*id);
     bool is_building = partition != nullptr && partition->is_locked();
     if (!is_building) {
+      progressed_at_ = runtime_.now().mono;
       update(*id, [&](KeyIndex& index) {
         has_news = build_slice(*id, index, examined) || has_news;
         is_building = index.is_building();

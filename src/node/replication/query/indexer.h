@@ -28,6 +28,7 @@ class Indexer final : public RangeReader, public MemoryUser {
         leaderless_(leaderless) {}
 
   bool read(RangeRead& read, ConnId conn) override;
+  Instant progressed_at() const override { return progressed_at_; }
   // Drops idle ranges, and finds those that scripts, transactions and scans have requested.
   void tick();
 
@@ -55,6 +56,7 @@ class Indexer final : public RangeReader, public MemoryUser {
   std::set<PartitionId> indexed_;
   std::set<PartitionId> building_;
   std::set<ConnId> waiting_;
+  Instant progressed_at_;
   Instant next_sweep_;
   Timer next_slice_{runtime_.timers(), [this] { build(); }};
 };

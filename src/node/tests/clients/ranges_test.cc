@@ -143,6 +143,38 @@ TEST_F(Ranges, WritesContinueWhileTheIndexIsBuilt) {
   EXPECT_EQ(reader.last(), kFirstPage);
 }
 
+TEST_F(Ranges, ItOutlastsTheTimeoutWhileTheIndexGrows) {
+  auto client = start_one_partition([](Options& options) {
+    options.index_slice_keys = 1;
+    options.request_timeout = 200ms;
+  });
+  fill(client, "c:", 2000);
+  const auto began = cluster->now().mono;
+  EXPECT_EQ(client.ask("KV.RANGE PREFIX c: COUNT 1"), R"(["c:0" ["c:0"]])");
+  EXPECT_GT(cluster->now().mono - began, 400ms);
+}
+
+TEST_F(Ranges, ItTimesOutWhicheverPartitionIsLocked) {
+  for (const auto& [key, partition] : {std::pair("b", 1U), std::pair("a", 4U)}) {
+    start(3, [](Options& options) {
+      options.memory_budget = 1;
+      options.checkpoint_interval = 50ms;
+    });
+    const auto& replica = *cluster->node(1).node->machine(PartitionId(partition));
+    ASSERT_EQ(cluster->ask(1, fmt::format("SET {} {}", key, std::string(1000, 'v'))), "OK");
+    ASSERT_TRUE(cluster->run_until([&] { return replica.cold() == 1; }));
+    cluster->node(1).fetches_held = true;
+    TestClient script(*cluster, 1, "0");
+    script.send(fmt::format("EVAL return(#redis.call('GET',KEYS[1])) 1 {}", key));
+    TestClient reader(*cluster, 1, "0");
+    ASSERT_TRUE(cluster->run_until([&] { return replica.is_locked(); }));
+    for (const auto* line : {"KV.RANGE", "KEYS *", "DBSIZE"}) {
+      EXPECT_EQ(reader.ask(line), "-TIMEOUT the database is busy with a long command")
+          << key << line;
+    }
+  }
+}
+
 TEST_F(Ranges, TheIndexFollowsExpiryUndoAndFlushes) {
   auto client = start_one_partition();
   write_samples(client);

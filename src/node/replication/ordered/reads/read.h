@@ -174,7 +174,10 @@ class OrderedRead : public DataRequest {
   std::size_t reply_bytes(const Command& command) const;
   // Returns false, for a read that has to wait for something other than WorkMemory.
   bool leave_queue();
-  // When the large commands that it waits for last advanced, if that restarts its timeout.
+  // Null if none of its replicas is.
+  const Partition* locked() const;
+  // When the large commands or indexes that it waits for last advanced, if that restarts its
+  // timeout.
   std::optional<Instant> progress_ahead() const;
   bool continue_task(Session& session);
   // Reads the next slice, and returns true after the last. Each partition is read atomically.

@@ -13,12 +13,28 @@ bool OrderedRead::extend_timeout(Session& session) const {
   return progress.has_value();
 }
 
+const Partition* OrderedRead::locked() const {
+  const auto all = scope_.all();
+  const auto found = std::ranges::find_if(all, &Partition::is_locked);
+  return found != all.end() ? *found : target_.is_locked() ? &target_ : nullptr;
+}
+
 std::optional<Instant> OrderedRead::progress_ahead() const {
-  const bool has_task = task_ != nullptr && task_->state == ReadTask::State::kWaiting;
-  if (!is_new_enough() || (!has_task && !target_.is_locked())) {
+  if (!is_new_enough()) {
     return std::nullopt;
   }
-  return target_.worker().progress_ahead(
+  if (range_ != nullptr) {
+    const auto indexed = deps_.keyspace_reader.ranges().progressed_at();
+    if (deps_.runtime.now().mono - indexed < deps_.runtime.options().request_timeout) {
+      return indexed;
+    }
+  }
+  const bool has_task = task_ != nullptr && task_->state == ReadTask::State::kWaiting;
+  const auto* const awaited = has_task ? &target_ : locked();
+  if (awaited == nullptr) {
+    return std::nullopt;
+  }
+  return awaited->worker().progress_ahead(
       has_task && task_->waits_for_memory(),
       deps_.sessions.memory().is_half_full() &&
           reply_bytes(command()) > deps_.memory.work().small_bytes());
@@ -47,7 +63,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (task_ != nullptr && task_->waits_for_memory()) {
     return Error{ErrorCode::kTimeout, "the read waited for memory that other commands were using"};
   }
-  if (target_.is_locked() && target_.raft().leader()) {
+  if (const auto* const busy = locked(); busy != nullptr && busy->raft().leader()) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }
   if (is_new_enough() && expiry_ == Expiry::kAwaited) {
@@ -58,10 +74,6 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
     if (bytes > 0 && !session.account->has_room(bytes)) {
       return deps_.sessions.memory().refuse();
     }
-  }
-  if (is_new_enough() && range_ != nullptr) {  // an index is being built
-    session.stalled = deps_.runtime.now().mono;
-    return std::nullopt;
   }
   if (is_new_enough() && walk_ != nullptr) {
     return too_many_rows();
