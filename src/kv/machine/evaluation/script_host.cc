@@ -308,7 +308,12 @@ Result<void> ScriptHost::prepare(Command& command) {
     bool here = true;
     if (command.op == Op::kScan || cmd::spec_of(command).has(cmd::kAllPartitions)) {
       const auto slot = slot_filter_of(command);
-      here = slot && reaches(command_, scripts_.partition, *slot);
+      if (!slot) {
+        return fail(ErrorCode::kCrossSlot,
+                    "a script covers only one partition, and this keyspace has several; send the "
+                    "command from the client, or give its pattern a hash tag, as in {{cache}}:*");
+      }
+      here = reaches(command_, scripts_.partition, *slot);
     }
     each_key(command, [&](ByteView key) {
       here = here && reaches(command_, scripts_.partition, slot_of(key));

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "model/calls.h"
 #include "model/keyspaces/partitions.h"
+#include "model/slot_filter.h"
 #include "node/base/session/combined_reply.h"
 #include "node/base/session/handlers.h"
 #include "node/base/session/immediate.h"
@@ -140,7 +141,11 @@ Result<std::vector<PartitionId>> ClusterPort::own_partitions(const Session& sess
   }
   if (is_sent_to_every_master(command.op)) {
     slots_.update_history();
-    return slot_view_of(session).partitions_for(command);
+    auto covered = slot_view_of(session).partitions_for(command);
+    if (const auto slot = queried_slot(command); slot && covered && covered->empty()) {
+      return check_owner(session, *slot).map([&] { return std::vector{main.partition_of(*slot)}; });
+    }
+    return covered;
   }
   if (!main.is_placed() && (is_script(command) || is_transaction(command.op))) {
     // A script moves on to the partition of its first key, so it can begin in any with a leader.

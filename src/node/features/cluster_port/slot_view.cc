@@ -13,10 +13,8 @@ namespace kvorum::node {
 Result<std::vector<PartitionId>> SlotView::partitions_for(Command& command) {
   const auto& history = slots_.history();
   if (const auto slot = queried_slot(command)) {
-    // Without an owner, the query waits for the first election, as a command with a key does.
     const auto id = slots_.keyspace()->partition_of(*slot);
-    return history.has_covered(id, loaded_) || !slots_.owner(id) ? std::vector{id}
-                                                                 : std::vector<PartitionId>();
+    return history.has_covered(id, loaded_) ? std::vector{id} : std::vector<PartitionId>();
   }
   if (auto owned = slots_.owned(); !owned || (owned->empty() && KVORUM_MUTANT(kEmptyReplica))) {
     return owned;

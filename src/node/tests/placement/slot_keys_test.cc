@@ -27,6 +27,9 @@ std::string count_in(ByteView tag) {
 std::string list_in(ByteView tag, std::int64_t count) {
   return fmt::format("CLUSTER GETKEYSINSLOT {} {}", slot_of(tag).value(), count);
 }
+std::string moved_c(int to) {
+  return fmt::format("-MOVED {} h{}:700{}", slot_of("c").value(), to, to);
+}
 std::int64_t tagged_keys(const std::string& reply) { return std::ranges::count(reply, '{'); }
 
 void fill(TestClient& client, ByteView tag, std::int64_t keys) {
@@ -143,8 +146,9 @@ TEST_F(SlotKeys, ScriptsAndTransactionsListTheKeysOfAHashTag) {
     EXPECT_EQ(
         one.packet({"MULTI", "KEYS {c}*", "SCAN 0 MATCH {c}*", eval("DEL {c}0"), "EXEC"}).back(),
         fmt::format("[{} {} 1]", keys, page));
-    EXPECT_THAT(one.packet({with_c + "KEYS {d}*", with_c + "KEYS *{c}*", with_c + "SCAN 0"}),
-                Each(StartsWith("-CROSSSLOT")));
+    EXPECT_THAT(one.ask(with_c + "KEYS {d}*"), StartsWith("-CROSSSLOT Keys in request"));
+    EXPECT_THAT(one.packet({with_c + "KEYS *{c}*", with_c + "SCAN 0", with_c + "DBSIZE"}),
+                Each(StartsWith("-CROSSSLOT a script covers only one partition")));
     EXPECT_THAT(one.packet({"MULTI", "KEYS {c}*", "GET d", "EXEC"}).back(),
                 StartsWith("-CROSSSLOT"));
   }
@@ -194,7 +198,7 @@ TEST_F(SlotKeys, QueriesCountAndListOneSlotInSteps) {
     ASSERT_TRUE(cluster->run_until([&] { return one.count() > before; }));
     EXPECT_EQ(tagged_keys(one.last()), kKeys);
   }
-  EXPECT_THAT(client(2).packet({count_in("c"), list_in("c", 5)}), ElementsAre("0", "[]"));
+  EXPECT_THAT(client(2).packet({count_in("c"), list_in("c", 5)}), Each(moved_c(1)));
 }
 
 TEST_F(SlotKeys, QueriesWorkAtEveryNodeOfALeaderlessKeyspace) {
@@ -224,7 +228,9 @@ TEST_F(SlotKeys, QueriesCoverASlotThatHasMovedUntilTheMapIsReloaded) {
   cluster->run_for(300ms);
   EXPECT_THAT(two.packet({count_in("c"), list_in("c", 5), "DBSIZE", "CLUSTER SLOTS"}),
               ElementsAre("1", R"(["{c}0"])", StartsWith("-CLUSTERDOWN"), StartsWith("[[")));
-  EXPECT_EQ(two.ask(count_in("c")), "0");
+  EXPECT_EQ(two.ask(count_in("c")), moved_c(3));
+  EXPECT_EQ(client(2).ask(list_in("c", 5)), moved_c(3));
+  EXPECT_EQ(client(3).ask(count_in("c")), "1");
 }
 
 TEST_F(SlotKeys, QueriesCheckTheirArguments) {
