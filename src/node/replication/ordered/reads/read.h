@@ -175,7 +175,7 @@ class OrderedRead : public DataRequest {
   // Returns false, for a read that has to wait for something other than WorkMemory.
   bool leave_queue();
   // Null if none of its replicas is.
-  const Partition* locked() const;
+  Partition* locked() const;
   // When the large commands or indexes that it waits for last advanced, if that restarts its
   // timeout.
   std::optional<Instant> progress_ahead() const;

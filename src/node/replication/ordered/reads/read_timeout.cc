@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "kv/commands/scripts.h"
 #include "node/replication/ordered/reads/read.h"
 
 namespace kvorum::node {
@@ -13,7 +14,7 @@ bool OrderedRead::extend_timeout(Session& session) const {
   return progress.has_value();
 }
 
-const Partition* OrderedRead::locked() const {
+Partition* OrderedRead::locked() const {
   const auto all = scope_.all();
   const auto found = std::ranges::find_if(all, &Partition::is_locked);
   return found != all.end() ? *found : target_.is_locked() ? &target_ : nullptr;
@@ -30,7 +31,7 @@ std::optional<Instant> OrderedRead::progress_ahead() const {
     }
   }
   const bool has_task = task_ != nullptr && task_->state == ReadTask::State::kWaiting;
-  const auto* const awaited = has_task ? &target_ : locked();
+  auto* const awaited = has_task ? &target_ : locked();
   if (awaited == nullptr) {
     return std::nullopt;
   }
