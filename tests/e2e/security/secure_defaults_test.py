@@ -91,19 +91,24 @@ class ProtectedMode(DefaultsTest):
 
 
 class LoneBootstrap(DefaultsTest):
-    def grow_and_lose_the_first_disk(self, cluster, password, setting='requirepass = "first"'):
-        def join(node):
+    def grow_and_lose_the_first_disk(self, cluster, password, setting='requirepass = "first"',
+                                     is_configured=False):
+        def join(node, **environment):
             self.launch(node, "--join", f"127.0.0.1:{self.port(1)}", "--port", str(self.port(node)),
-                        "--data", self.path(f"node{node}"), KVORUM_PASSWORD="first")
+                        "--data", self.path(f"node{node}"), KVORUM_PASSWORD="first", **environment)
         self.configure(ONE_NODE, setting + "\ndatabases = 1")
         self.write("cluster.toml", self.read("cluster.toml").replace("a55", cluster))
         self.start(1)
         wait_for(lambda: self.ask_as("first", 1, "SET", "k", "real"), "a write")
         for node in (2, 3):
-            join(node)
+            join(node, **{"KVORUM_REQUIREPASS": "first"} if is_configured else {})
             wait_for(lambda node=node: self.ask_as("first", node, "GET", "k"), "the join")
         run("members", "-p", self.port(1), "wait", env={**os.environ, "KVORUM_PASSWORD": "first"})
-        self.ask_as("first", 1, "ACL", "SETUSER", "default", "resetpass", ">" + password)
+        if is_configured:
+            self.stop(2)
+            join(2, KVORUM_REQUIREPASS=password)
+        else:
+            self.ask_as("first", 1, "ACL", "SETUSER", "default", "resetpass", ">" + password)
         for node in (1, 2, 3):
             wait_for(lambda node=node: len(self.ask_as(password, node, "KV.MEMBERS", "PASSWORDS"))
                      == 1, "the end of the previous password")
@@ -130,6 +135,9 @@ class LoneBootstrap(DefaultsTest):
 
     def test_it_stops_with_a_generated_id_and_an_outdated_password(self):
         self.grow_and_lose_the_first_disk("auto", "second")
+
+    def test_it_stops_if_another_node_has_changed_requirepass(self):
+        self.grow_and_lose_the_first_disk("a55", "second", is_configured=True)
 
     def test_it_stops_if_the_cluster_got_its_password_by_acl(self):
         self.grow_and_lose_the_first_disk("a55", "second", setting="")

@@ -108,6 +108,11 @@ void PeerAccess::refresh() {
   std::set<Bytes> seen;
   std::erase_if(passwords, [&seen](const Bytes& one) { return !seen.insert(one).second; });
   std::vector<Bytes> outdated{users_.directory().recorded_password(), Bytes()};
+  if (record_) {
+    for (const auto& [node, setting] : record_->lone_settings) {
+      outdated.push_back(setting);
+    }
+  }
   std::erase_if(outdated, [&](const Bytes& one) {
     return !seen.insert(one).second || (one.empty() && runtime_.options().password_needs.peers);
   });
@@ -179,6 +184,11 @@ std::optional<Bytes> PeerAccess::next_value() const {
   next.change_to(directory.applied().find(access::kDefaultUser)->passwords);
   if (next == *record_ && !refuses_plain_text()) {
     next.confirm(runtime_.self());
+  }
+  const auto& options = runtime_.options();
+  next.lone_settings.erase(options.self);
+  if (options.members.size() == 1 && options.peers_use_passwords && !options.password.empty()) {
+    next.lone_settings[options.self] = options.password;
   }
   next.finish(cluster_.membership.nodes());
   return next == *record_ ? std::nullopt : std::optional(next.encode());

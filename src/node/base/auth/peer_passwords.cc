@@ -37,6 +37,10 @@ std::optional<PeerPasswords> PeerPasswords::decode(ByteView value) {
   Reader reader(value);
   record.current = take_passwords(reader);
   record.previous = take_passwords(reader);
+  for (auto count = reader.varint(); count > 0 && reader.ok(); --count) {
+    const NodeId node(reader.fixed<NodeId::rep>());
+    record.lone_settings[node] = reader.bytes();
+  }
   while (reader.ok() && !reader.rest().empty()) {
     record.confirmed.emplace_back(reader.fixed<NodeId::rep>());
   }
@@ -47,6 +51,11 @@ Bytes PeerPasswords::encode() const {
   Bytes value;
   put_passwords(value, current);
   put_passwords(value, previous);
+  put_varint(value, lone_settings.size());
+  for (const auto& [node, setting] : lone_settings) {
+    put_fixed(value, node.value());
+    put_bytes(value, setting);
+  }
   for (const auto node : confirmed) {
     put_fixed(value, node.value());
   }
@@ -73,6 +82,7 @@ void PeerPasswords::confirm(NodeId node) {
 }
 
 void PeerPasswords::finish(const std::vector<NodeId>& members) {
+  std::erase_if(lone_settings, [&](const auto& one) { return !has_node(members, one.first); });
   if (awaited(members).empty()) {
     previous.clear();
     confirmed.clear();

@@ -2,6 +2,7 @@
 // them (docs/internals/wire.md, Peer keys). They are hashes, and an empty one means plain text.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -18,6 +19,8 @@ struct PeerPasswords {
   std::vector<Bytes> current{Bytes()};  // sorted, and never empty
   std::vector<Bytes> previous;          // newest first
   std::vector<NodeId> confirmed;        // have stored `current`; sorted
+  // The `requirepass` of each member that would bootstrap alone after losing its disk.
+  std::map<NodeId, Bytes> lone_settings;
 
   // An absent key is an empty value. Nothing: the value is damaged.
   static std::optional<PeerPasswords> decode(ByteView value);
@@ -26,7 +29,7 @@ struct PeerPasswords {
   // `passwords` are those of `default`.
   void change_to(std::vector<Bytes> passwords);
   void confirm(NodeId node);
-  // Drops the previous passwords if no member needs them.
+  // Drops the passwords that no member needs.
   void finish(const std::vector<NodeId>& members);
   std::vector<NodeId> awaited(const std::vector<NodeId>& members) const;
 
