@@ -367,7 +367,7 @@ Rows Table::drop(bool lists_keys) {
   expiring_hashes_ = {};
   sketch_counts_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
-  lists_ = 0;
+  lists_ = sorted_sets_and_streams_ = 0;
   popped_at_ = {};
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
@@ -411,6 +411,8 @@ void Table::include(const KeyRef& ref, const Row& row) {
   logical_bytes_ += logical_bytes(row, collection);
   if (row.type() == Type::kList) {
     ++lists_;
+  } else if (row.type() == Type::kZset || row.type() == Type::kStream) {
+    ++sorted_sets_and_streams_;
   }
   const bool is_paged = collection != nullptr && row.is_paged();
   longest_value_ =
@@ -430,6 +432,8 @@ void Table::before_change(const Spot& spot) {
   logical_bytes_ -= logical_bytes(row, collection);
   if (row.type() == Type::kList) {
     --lists_;
+  } else if (row.type() == Type::kZset || row.type() == Type::kStream) {
+    --sorted_sets_and_streams_;
   }
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.remove(ttls.earliest(), row.key());

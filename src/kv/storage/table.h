@@ -205,6 +205,7 @@ class Table {
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
   std::size_t lists() const { return lists_; }  // keys of that type
+  std::size_t sorted_sets_and_streams() const { return sorted_sets_and_streams_; }
   // The log time of the last pop that this replica has run. It is not stored.
   WallMs popped_at() const { return popped_at_; }
   void note_pop(WallMs now) { popped_at_ = now; }
@@ -294,6 +295,7 @@ class Table {
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;
   std::size_t lists_ = 0;
+  std::size_t sorted_sets_and_streams_ = 0;
   WallMs popped_at_;
   std::uint64_t scrub_position_ = 0;
   std::uint64_t scrub_digest_ = 0;   // of the rows before that position, recomputed by the scrubber

@@ -7,6 +7,7 @@
 namespace kvorum::node {
 
 // Parts of a reserve, in percent.
+inline constexpr unsigned kStartingReserve = 35;
 inline constexpr unsigned kPausingReserve = 70;
 inline constexpr unsigned kBookkeepingReserve = 90;
 inline constexpr unsigned kWholeReserve = 100;

@@ -260,12 +260,15 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
 }
 
 // A keyspace without a reserve gets the bare error of Redis, which is raised where Redis does.
+// A script that begins by moving a job is a worker's, and gives the keyspace its reserve.
 std::optional<Error> ScriptHost::check_maxmemory(const cmd::CommandSpec* first_write) {
   const auto& check = runner_.state_.options.memory_refusal;
   auto refusal =
       check ? check(scripts_.partition, runner_.logical_bytes_before_, false) : std::nullopt;
-  if (!refusal || refusal->detail.empty()) {
-    return first_write == nullptr || first_write->has(cmd::kDenyOom) ? refusal : std::nullopt;
+  const bool may_add = first_write == nullptr || first_write->has(cmd::kDenyOom);
+  const bool moves_job = first_write != nullptr && may_add && is_pop(*first_write);
+  if (!refusal || (refusal->detail.empty() && !moves_job)) {
+    return may_add ? refusal : std::nullopt;
   }
   is_at_maxmemory_ = true;
   if (!growth_) {
@@ -346,6 +349,14 @@ Result<void> ScriptHost::prepare(Command& command) {
   return {};
 }
 
+bool ScriptHost::withhold(const Command& call, ReplyWriter& reply) {
+  const auto is_paused = [this] {
+    const ScriptEffect taking{Writer::kConsumer, true, false, false, std::nullopt};
+    return runner_.state_.options.script_refusal(scripts_.partition, taking).has_value();
+  };
+  return growth_ && growth_->withhold(call, *runner_.table_, is_paused, reply);
+}
+
 bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   // The time limit of a write is extended by its longest call.
   const TimedCall timed(runner_.version_ != Version() ? &runner_.supervisor_ : nullptr);
@@ -371,7 +382,7 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     reply_time(recorder);
   } else if (command->op == Op::kKeys || command->op == Op::kScan) {
     walk_keys(*command, args, recorder);
-  } else {
+  } else if (!withhold(*command, recorder)) {
     runner_.run(*command, recorded);
     if (read_observer_ != nullptr) {
       report_reads(*command);

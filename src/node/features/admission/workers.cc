@@ -126,26 +126,42 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
                             const MemoryPool* pool) const {
   const auto* const keyspace = deps_.metadata.keyspaces().find(session.keyspace);
   if (keyspace == nullptr || keyspace->leaderless() || !shape.is_size_known ||
-      (pool != nullptr && !has_reserve(*keyspace, *pool)) || KVORUM_MUTANT(kNoQueueReserve)) {
+      KVORUM_MUTANT(kNoQueueReserve)) {
     return {};
   }
-  return {session.holds_job && shape.may_store_job ? kWholeReserve
-                                                   : allowance(*keyspace, shape.writer(), pool),
-          shape.bytes};
+  unsigned percent = 0;
+  if (pool == nullptr || has_reserve(*keyspace, *pool)) {
+    percent = session.holds_job && shape.may_store_job ? kWholeReserve
+                                                       : allowance(*keyspace, shape.writer(), pool);
+  }
+  // A worker registers itself before its first pop. Other programs write in the same way, so this
+  // part of the reserve is too small to pause anyone.
+  if (percent == 0 && shape.writer() == kv::Writer::kBookkeeper && !shape.may_store_job &&
+      (pool == nullptr || pool->has_room_for_keys()) && may_hold_jobs(*keyspace, pool, false)) {
+    percent = kStartingReserve;
+  }
+  return {percent, shape.bytes};
 }
 
-// A worker uses several connections, and registers itself before its first pop.
+// A worker uses several connections.
 unsigned Workers::allowance(const Keyspace& keyspace, kv::Writer writer,
                             const MemoryPool* pool) const {
   using enum kv::Writer;
-  const auto may_have_list = [&](PartitionId id) {
-    const auto* const replica = deps_.partitions.find(id);
-    return replica != nullptr ? replica->machine().table().lists() > 0
-                              : pool != nullptr && keyspace.partitions > 1;
-  };
   const bool is_worker = writer == kConsumer || (writer != kProducer && has_recent_pop(keyspace)) ||
-                         (writer == kBookkeeper && any_partition(keyspace, may_have_list));
+                         (writer == kBookkeeper && may_hold_jobs(keyspace, pool, true));
   return is_worker ? kBookkeepingReserve : 0;
+}
+
+bool Workers::may_hold_jobs(const Keyspace& keyspace, const MemoryPool* pool,
+                            bool only_lists) const {
+  return any_partition(keyspace, [&](PartitionId id) {
+    const auto* const replica = deps_.partitions.find(id);
+    if (replica == nullptr) {
+      return pool != nullptr && pool->by_partition().size() > 1;
+    }
+    const auto& table = replica->machine().table();
+    return table.lists() > 0 || (!only_lists && table.sorted_sets_and_streams() > 0);
+  });
 }
 
 bool Workers::has_recent_pop(const Keyspace& keyspace) const {

@@ -35,7 +35,7 @@ class Workers {
   // For a command that is not parsed yet.
   ReserveClaim claim(const Session& session, const CommandSpec& spec, Args args,
                      const MemoryPool& pool) const;
-  // Otherwise the keyspace gets the replies of Redis.
+  // Otherwise the keyspace gets the replies of Redis, except for a worker that starts.
   bool has_reserve(const Keyspace& keyspace, const MemoryPool& pool) const;
   // For kv::Options::script_refusal.
   std::optional<Error> script_refusal(PartitionId id, const kv::ScriptEffect& effect) const;
@@ -49,6 +49,7 @@ class Workers {
 
   ReserveClaim claim(const Session& session, const Shape& shape, const MemoryPool* pool) const;
   unsigned allowance(const Keyspace& keyspace, kv::Writer writer, const MemoryPool* pool) const;
+  bool may_hold_jobs(const Keyspace& keyspace, const MemoryPool* pool, bool only_lists) const;
   bool has_recent_pop(const Keyspace& keyspace) const;
 
   Deps deps_;

@@ -68,8 +68,58 @@ TEST_P(WorkersAt, APopLetsJobsWriteAndNotProducers) {
   EXPECT_FALSE(is_paused());
 }
 
-TEST_P(WorkersAt, AWorkerRegistersBeforeItsFirstPopExceptUnderTheSharedLimit) {
-  EXPECT_EQ(client().ask("SADD workers 1") == "1", GetParam() != "shared");
+TEST_P(WorkersAt, AWorkerRegistersBeforeItsFirstPop) {
+  EXPECT_EQ(client().ask("SADD workers 1"), "1");
+  EXPECT_EQ(client().packet({"MULTI", "HSET worker born 1", "EXEC"}).back(), "[1]");
+  EXPECT_EQ(client().ask("BLMOVE jobs taken LEFT LEFT 1"), "\"a\"");
+}
+
+TEST_P(WorkersAt, AWorkerMayBeginWithAScript) {
+  EXPECT_EQ(client().ask("EVAL return(redis.call('RPOPLPUSH','jobs','taken')) 0"), "\"d\"");
+  EXPECT_EQ(client().ask("SET result 1"), "OK");
+}
+
+TEST_P(WorkersAt, WritesThatResembleARegistrationPauseNobody) {
+  ASSERT_EQ(client().ask("DEL jobs"), "1");
+  EXPECT_THAT(client().ask("ZADD later 1 job"), is_refused());
+  EXPECT_THAT(fill(client(), "SADD {} 1"), testing::AllOf(testing::Gt(3), testing::Lt(9)));
+  EXPECT_THAT(client().ask("BZPOPMIN due 1"), StartsWith(R"(["due")"));
+}
+
+TEST_P(WorkersAt, ADatabaseWithoutJobsHasNoReserve) {
+  ASSERT_EQ(client().ask("DEL jobs due events"), "3");
+  fill(client());
+  EXPECT_THAT(client().ask("SADD workers 1"), is_refused());
+}
+
+TEST_P(WorkersAt, AScriptFinishesItsJobDuringAPauseWithoutTakingTheNext) {
+  auto worker = client();
+  ASSERT_EQ(worker.ask("LMOVE jobs running LEFT LEFT"), "\"a\"");
+  worker.packet({"LMOVE jobs running LEFT LEFT", "LMOVE jobs running LEFT LEFT", "SET order 3"});
+  const auto finish = [&](const std::string& job, const std::string& rest) {
+    const auto script = fmt::format(
+        "local r = redis.call r('LREM', 'running', 1, '{0}') r('SADD', 'done', '{0}') {1}", job,
+        rest);
+    return call(1, {"EVAL", script, "0"}, worker.conn());
+  };
+  const std::string take =
+      "local job = r('RPOPLPUSH', 'jobs', 'running') or r('ZPOPMIN', 'due')[1] ";
+  const auto take_or_reset = take + "if not job then r('DEL', 'order') end return job";
+  for (int i = 0; i < 15 && !is_paused(); ++i) {
+    add_key(worker);
+  }
+  ASSERT_TRUE(is_paused());
+  EXPECT_EQ(finish("a", take_or_reset), "nil");
+  EXPECT_THAT(finish("b", take + "r('SADD', 'done', 'all')"), is_refused());
+  EXPECT_THAT(finish("b", "r('LPOP', 'jobs')"), is_refused());
+  EXPECT_THAT(finish("b", "r('ZPOPMIN', 'due')"), is_refused());
+  EXPECT_THAT(finish("none", take_or_reset), is_refused());
+  EXPECT_THAT(
+      worker.packet({"SMEMBERS done", "LLEN running", "LLEN jobs", "ZCARD due", "GET order"}),
+      ElementsAre(R"(["a"])", "2", "1", "3", "\"3\""));
+  make_room();
+  cluster->run_for(1s);
+  EXPECT_EQ(finish("b", take_or_reset), "\"d\"");
 }
 
 TEST_P(WorkersAt, NoJobIsHandedOutUntilThereIsRoom) {
@@ -154,6 +204,15 @@ TEST_F(PlacedWorkers, APopAtOneNodeLetsItsJobWriteAtAll) {
   cluster->run_for(1s);
   for (const auto at : nodes) {
     EXPECT_EQ(in(at).ask(fmt::format("SET result{} 1", at)), "OK") << at;
+  }
+}
+
+TEST_F(PlacedWorkers, RegisterAtEveryNodeUnderTheSharedLimit) {
+  ASSERT_EQ(in(1).ask("CONFIG SET maxmemory 20000"), "OK");
+  cluster->run_for(1s);
+  for (const auto at : nodes) {
+    EXPECT_EQ(in(at).ask(fmt::format("SADD workers {}", at)), "1") << at;
+    EXPECT_THAT(in(at).ask("SET cached 1"), is_refused()) << at;
   }
 }
 
