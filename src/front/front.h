@@ -69,8 +69,8 @@ class Front {
 
   // RESP's version, 2 or 3, from the next reply on.
   virtual void set_protocol(int) {}
-  // The passwords of the connection's user have changed.
-  virtual void on_passwords_changed() {}
+  // The connection's user has changed, or its keyspace may have been dropped.
+  virtual void on_session_outdated() {}
 
   // Part of a request is here, and the rest is not.
   virtual bool within_request() const = 0;

@@ -1,4 +1,4 @@
-// GET /v1/cluster, GET /v1/history and POST /v1/faults.
+// GET /v1/cluster, GET /v1/history, GET /v1/permissions and POST /v1/faults.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -57,6 +57,20 @@ class HistoryExchange final : public StatusExchange {
   HttpResponse respond() const override {
     return object_response(200, [this](JsonWriter& json) {
       write_records(info(), status::kSampleRecord, json.key("samples"));
+    });
+  }
+};
+
+class PermissionsExchange final : public StatusExchange {
+ public:
+  Step begin() override { return std::vector<Words>{Words{"INFO", "permissions"}}; }
+
+ private:
+  HttpResponse respond() const override {
+    return object_response(200, [this](JsonWriter& json) {
+      write_section(info(), status::kPermissionsTitle, json.key("access"));
+      write_records(info(), status::kActionRecord, json.key("actions"));
+      write_records(info(), status::kKeyspaceRecord, json.key("keyspaces"));
     });
   }
 };
@@ -120,6 +134,13 @@ Routed history_exchange(const HttpTarget& target) {
     return unknown_parameter(target);
   }
   return std::make_unique<HistoryExchange>();
+}
+
+Routed permissions_exchange(const HttpTarget& target) {
+  if (!target.query.empty()) {
+    return unknown_parameter(target);
+  }
+  return std::make_unique<PermissionsExchange>();
 }
 
 Routed fault_exchange(const HttpRequest& request, const HttpTarget& target) {

@@ -18,6 +18,8 @@ Routed health_exchange(const HttpTarget& target, NodeId self);
 Routed history_exchange(const HttpTarget& target);
 // GET /v1/keys
 Routed keys_exchange(const HttpRequest& request, const HttpTarget& target);
+// GET /v1/permissions
+Routed permissions_exchange(const HttpTarget& target);
 // /v1/policies/keyspaces, /v1/policies/prefixes and /v1/policies/users
 Routed keyspace_policies_exchange(Method method, const HttpTarget& target);
 Routed prefix_policies_exchange(Method method, const HttpTarget& target);

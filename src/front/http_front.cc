@@ -21,6 +21,10 @@ Result<std::optional<Login>> login_of(const HttpRequest& request, const HttpOpti
   return parse_login(request.field(Field::kAuthorization));
 }
 
+bool has_session(const Ask& ask) {
+  return !ask.session.empty() || same_word(ask.level, "session") || same_word(ask.level, "causal");
+}
+
 }  // namespace
 
 HttpFront::HttpFront(const HttpOptions& options, Bytes& out)
@@ -67,7 +71,7 @@ bool HttpFront::continues_read() const {
     return false;
   }
   const auto& last = pending_.back();
-  return !last.preparing && last.sent > 0 && last.sent < last.commands.size() &&
+  return last.stage == Stage::kExchange && last.sent > 0 && last.sent < last.commands.size() &&
          last.exchange->batches_reads();
 }
 
@@ -76,8 +80,8 @@ bool HttpFront::refuse_above(std::size_t bytes, const Error& error) {
     return false;
   }
   auto login = login_of(parser_.request(), options_);
-  if (login && *login && early_.stage == EarlyLogin::Stage::kNone) {
-    early_ = {EarlyLogin::Stage::kDue, std::move(**login), {}};
+  if (login && *login && early_.state == EarlyLogin::State::kNone) {
+    early_ = {EarlyLogin::State::kDue, std::move(**login), {}};
   } else {
     deny(login ? error : login.error());
   }
@@ -116,16 +120,13 @@ bool HttpFront::waits() const {
     return true;
   }
   return !pending_.empty() && !pending_.back().done &&
-         (pending_.back().preparing || !pending_.back().exchange->one_step());
+         (pending_.back().stage != Stage::kExchange || !pending_.back().exchange->one_step());
 }
 
 Front::Status HttpFront::next() {
   if (!pending_.empty() && pending_.back().sent < pending_.back().commands.size()) {
     auto& last = pending_.back();
-    auto& command = last.commands[last.sent++];
-    // The last one, which may hold a body, stays in words_.
-    const bool is_kept = last.may_repeat && last.sent < last.commands.size();
-    words_ = is_kept ? Words(command) : std::move(command);
+    words_ = std::move(last.commands[last.sent++]);
     args_.assign(words_.begin(), words_.end());
     for (const auto arg : args_) {  // the body has moved here, and the node charges its copy
       const auto moved = std::min(arg.size(), last.request_bytes);
@@ -134,12 +135,12 @@ Front::Status HttpFront::next() {
     }
     return Status::kRequest;
   }
-  if (early_.stage == EarlyLogin::Stage::kDue) {
-    early_.stage = EarlyLogin::Stage::kAsked;
+  if (early_.state == EarlyLogin::State::kDue) {
+    early_.state = EarlyLogin::State::kAsked;
     args_ = {"AUTH", early_.login.user, early_.login.password};
     return Status::kRequest;
   }
-  if (early_.stage == EarlyLogin::Stage::kAsked || waits()) {
+  if (early_.state == EarlyLogin::State::kAsked || waits()) {
     return Status::kWaits;
   }
   if (ended_) {
@@ -191,7 +192,7 @@ Front::Status HttpFront::begin_request() {
   }
   if (login) {
     pending.login = std::move(*login);
-    pending.checks_host ? check_host(pending) : prepare(pending);
+    log_in(pending);
   } else {
     step(pending, error_response(login.error()));
   }
@@ -210,69 +211,77 @@ void HttpFront::refuse(const HttpRefusal& refusal) {
   step(pending, error_response(refusal.status, "ERR", refusal.why));
 }
 
+// Each request is its own user's, and RESET undoes the login and keyspace of the last one.
+//
 // Only the node knows whether `default` needs a password. If it needs none, PING works without a
 // login, and AUTH without a user's name fails. AUTH with the name would accept any password.
-void HttpFront::check_host(Pending& pending) {
-  if (password_proven_ && pending.login == login_ && !login_in_doubt_) {
-    pending.checks_host = false;
-    return prepare(pending);
+void HttpFront::log_in(Pending& pending) {
+  const auto& login = pending.login;
+  const bool is_logged_in = login == login_ && !is_outdated_;
+  if (pending.checks_host ? is_logged_in && password_proven_ : is_logged_in || !pending.exchange) {
+    return select(pending);
   }
-  pending.preparing = true;
-  login_in_doubt_ = false;
-  step(pending, pending.login ? std::vector<Words>{{"AUTH", pending.login->password}}
-                              : std::vector<Words>{{"RESET"}, {"PING"}});
+  std::vector<Words> commands{Words{"RESET"}};
+  if (pending.checks_host) {
+    commands.push_back(login ? Words{"AUTH", login->password} : Words{"PING"});
+  } else if (login) {
+    commands.push_back({"AUTH", login->user, login->password});
+  }
+  is_outdated_ = false;
+  pending.stage = Stage::kLogin;
+  step(pending, std::move(commands));
 }
 
-void HttpFront::on_host_checked(Pending& pending, const std::optional<Error>& error) {
-  pending.checks_host = pending.preparing = false;
-  password_proven_ = pending.login && !error;
-  if (!pending.login) {
-    keyspace_ = "main";
+void HttpFront::on_login(Pending& pending, std::span<const ReplyTree::Taken> answers) {
+  const auto* error = first_error(answers);
+  is_outdated_ = is_outdated_ || answers.front().error.has_value();
+  keyspace_ = "main";
+  login_ = error == nullptr ? pending.login : std::nullopt;
+  password_proven_ = pending.checks_host && login_.has_value();
+  const auto is = [error](ErrorCode code) { return error != nullptr && error->code == code; };
+  const bool is_open =
+      pending.login ? is(ErrorCode::kGeneric) : error == nullptr || is(ErrorCode::kNoPerm);
+  if (pending.checks_host && is_open) {
+    return step(pending, error_response(421, "HOST", kForeignHost));
   }
-  if (!pending.login || !error) {
-    login_ = pending.login;
-  } else {
-    login_in_doubt_ = true;
+  if (error != nullptr && (pending.login || !is(ErrorCode::kNoAuth))) {
+    return step(pending, error_response(*error));
   }
-  const auto is = [&error](ErrorCode code) { return error && error->code == code; };
-  if (password_proven_ || (!pending.login && is(ErrorCode::kNoAuth))) {
-    return prepare(pending);
-  }
-  const bool is_open = pending.login ? is(ErrorCode::kGeneric) : !error || is(ErrorCode::kNoPerm);
-  step(pending, is_open ? error_response(421, "HOST", kForeignHost) : error_response(*error));
+  select(pending);
 }
 
-void HttpFront::prepare(Pending& pending) {
+void HttpFront::select(Pending& pending) {
   if (!pending.exchange) {
     return step(pending, std::move(pending.response));
   }
+  if (!pending.exchange->uses_keyspace()) {
+    return begin_exchange(pending);
+  }
+  const auto& keyspace = pending.exchange->ask().keyspace;
+  if (keyspace == keyspace_) {
+    return set_session(pending);
+  }
+  pending.stage = Stage::kSelect;
+  step(pending, std::vector<Words>{{"SELECT", keyspace}});
+}
+
+// A request's position is its own, whatever came on this connection before.
+void HttpFront::set_session(Pending& pending) {
   const auto& ask = pending.exchange->ask();
-  std::vector<Words> before;
-  // Each request is its own user's, whoever came on this connection before.
-  pending.logs_in = pending.login != login_ || (pending.login && login_in_doubt_);
-  login_in_doubt_ = false;
-  password_proven_ = password_proven_ && !pending.logs_in;
-  if (pending.logs_in && pending.login) {
-    before.push_back({"AUTH", pending.login->user, pending.login->password});
-  } else if (pending.logs_in) {
-    before.push_back({"RESET"});
-    keyspace_ = "main";
+  if (!positioned_ && !has_session(ask)) {
+    return begin_exchange(pending);
   }
-  pending.selects = pending.exchange->uses_keyspace() && ask.keyspace != keyspace_;
-  pending.may_repeat = pending.exchange->uses_keyspace() && !pending.selects;
-  if (pending.selects) {
-    before.push_back({"SELECT", ask.keyspace});
-  }
-  // A request's position is its own, whatever came on this connection before.
-  const bool for_session = same_word(ask.level, "session") || same_word(ask.level, "causal");
+  Words command{"KV.SESSION", "NEW"};
   if (!ask.session.empty()) {
-    before.push_back({"KV.SESSION", "NEW", ask.session});
-  } else if (positioned_ || for_session) {
-    before.push_back({"KV.SESSION", "NEW"});
+    command.push_back(ask.session);
   }
-  positioned_ = !ask.session.empty() || for_session;
-  pending.preparing = !before.empty();
-  step(pending, pending.preparing ? Step(std::move(before)) : pending.exchange->begin());
+  pending.stage = Stage::kSession;
+  step(pending, std::vector<Words>{std::move(command)});
+}
+
+void HttpFront::begin_exchange(Pending& pending) {
+  pending.stage = Stage::kExchange;
+  step(pending, pending.exchange->begin());
 }
 
 void HttpFront::step(Pending& pending, Step step) {
@@ -293,18 +302,9 @@ void HttpFront::step(Pending& pending, Step step) {
   flush();
 }
 
-// The connection's keyspace was dropped, and another one may have its name now.
-void HttpFront::select_again(Pending& pending) {
-  pending.repeated = std::move(pending.commands);
-  pending.repeated.back() = words_;
-  pending.preparing = pending.selects = true;
-  pending.logs_in = false;
-  step(pending, std::vector<Words>{{"SELECT", pending.exchange->ask().keyspace}});
-}
-
 // A list, however long, takes no more memory than this and one reply until it is told.
 void HttpFront::bound(Pending& pending, ReplyTree::Taken& reply) const {
-  if (pending.preparing || pending.exchange->one_step()) {
+  if (pending.stage != Stage::kExchange || pending.exchange->one_step()) {
     return;
   }
   pending.held += ReplyTree::bytes(reply.reply);
@@ -332,20 +332,16 @@ void HttpFront::take_report(StatusReply&& reply) {
 // The node's next reply: it belongs to the first exchange, as each is asked in order, and one that
 // has more steps is the last one.
 void HttpFront::take(ReplyTree::Taken reply) {
-  if (early_.stage == EarlyLogin::Stage::kAsked) {
-    early_.stage = EarlyLogin::Stage::kAnswered;
-    password_proven_ = false;
-    return reply.error ? deny(*reply.error) : void(login_ = early_.login);
+  if (early_.state == EarlyLogin::State::kAsked) {
+    early_.state = EarlyLogin::State::kAnswered;
+    is_outdated_ = true;  // the request logs in again, like any other
+    return reply.error ? deny(*reply.error) : void();
   }
   CHECK(!pending_.empty() && !pending_.front().done, "a reply that no exchange waits for");
   auto& pending = pending_.front();
-  const bool selects =
-      pending.preparing && pending.selects && pending.answers.size() == (pending.logs_in ? 1 : 0);
-  if (reply.error && reply.error->code == ErrorCode::kNoKeyspace) {
-    keyspace_.clear();  // its name may be another one's by now
-  }
-  if (reply.error && (reply.error->code == ErrorCode::kNoKeyspace ||
-                      (selects && reply.error->code == ErrorCode::kGeneric))) {
+  if (reply.error &&
+      (reply.error->code == ErrorCode::kNoKeyspace ||
+       (pending.stage == Stage::kSelect && reply.error->code == ErrorCode::kGeneric))) {
     reply.error = Error{ErrorCode::kNoKeyspace, "no such keyspace"};
   }
   bound(pending, reply);
@@ -354,35 +350,22 @@ void HttpFront::take(ReplyTree::Taken reply) {
     return;
   }
   auto answers = std::move(pending.answers);
-  if (pending.checks_host) {
-    return on_host_checked(pending, answers.back().error);
-  }
-  if (!pending.preparing) {
-    const auto lacks_keyspace = [](const ReplyTree::Taken& answer) {
-      return answer.error && answer.error->code == ErrorCode::kNoKeyspace;
-    };
-    // Requests that were pipelined behind it must not overtake it.
-    if (std::exchange(pending.may_repeat, false) && std::ranges::all_of(answers, lacks_keyspace) &&
-        pending_.size() == 1 && early_.stage == EarlyLogin::Stage::kNone) {
-      return select_again(pending);
-    }
+  if (pending.stage == Stage::kExchange) {
     return step(pending, pending.exchange->answered(std::move(answers)));
   }
-  pending.preparing = false;
-  const auto& ask = pending.exchange->ask();
-  if (pending.logs_in && !answers.front().error) {
-    login_ = std::move(pending.login);
-  } else if (pending.logs_in) {
-    login_in_doubt_ = true;
-  }
-  if (pending.selects && !answers[pending.logs_in ? 1 : 0].error) {
-    keyspace_ = ask.keyspace;
+  if (pending.stage == Stage::kLogin) {
+    return on_login(pending, answers);
   }
   if (const auto* error = first_error(answers)) {
     return step(pending, error_response(*error));
   }
-  step(pending, pending.repeated.empty() ? pending.exchange->begin()
-                                         : Step(std::exchange(pending.repeated, {})));
+  const auto& ask = pending.exchange->ask();
+  if (pending.stage == Stage::kSession) {
+    positioned_ = has_session(ask);
+    return begin_exchange(pending);
+  }
+  keyspace_ = ask.keyspace;
+  set_session(pending);
 }
 
 // Returns false if the exchange needs the whole value.

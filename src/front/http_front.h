@@ -38,7 +38,7 @@ class HttpFront final : public Front {
   Duration patience() const override;
   void expire() override;
   void on_closing() override;
-  void on_passwords_changed() override { login_in_doubt_ = true; }
+  void on_session_outdated() override { is_outdated_ = true; }
   void reject_pipeline(const Error& error) override;
 
  private:
@@ -91,20 +91,18 @@ class HttpFront final : public Front {
     ReplyTree tree_;
   };
 
+  // What the commands under way are for. An exchange begins after the other stages that it needs.
+  enum class Stage : std::uint8_t { kLogin, kSelect, kSession, kExchange };
+
   struct Pending {
     std::unique_ptr<Exchange> exchange;
-    bool preparing = false;  // SELECT and KV.SESSION are under way, the exchange has not begun
-    bool logs_in = false;    // the first of them is an AUTH, or a RESET
-    bool selects = false;    // the next one is a SELECT
-    // Its Host is foreign, and the node is being asked whether `default` needs a password.
+    Stage stage = Stage::kExchange;
+    // Its Host is foreign, so it must not run as a `default` that needs no password.
     bool checks_host = false;
     bool done = false;
     bool is_sliced = false;       // its response is written while the value arrives
     std::vector<Words> commands;  // of the step under way
     std::size_t sent = 0;         // of them
-    // Its first step relies on the SELECT of an earlier request, so it may have to be repeated.
-    bool may_repeat = false;
-    std::vector<Words> repeated;  // that step, while the keyspace is selected again
     std::vector<ReplyTree::Taken> answers;
     std::size_t held = 0;   // bytes: what an exchange with steps keeps, and replies of this step
     HttpResponse response;  // once done
@@ -116,8 +114,8 @@ class HttpFront final : public Front {
 
   // The credentials of a request with a long body are checked before the body is complete.
   struct EarlyLogin {
-    enum class Stage : std::uint8_t { kNone, kDue, kAsked, kAnswered };
-    Stage stage = Stage::kNone;
+    enum class State : std::uint8_t { kNone, kDue, kAsked, kAnswered };
+    State state = State::kNone;
     Login login;
     std::optional<Error> denial;  // the response to the request, whose body is dropped
   };
@@ -125,11 +123,12 @@ class HttpFront final : public Front {
   void deny(const Error& error);
   Status begin_request();
   void refuse(const HttpRefusal& refusal);
-  void check_host(Pending& pending);
-  void on_host_checked(Pending& pending, const std::optional<Error>& error);
-  void prepare(Pending& pending);
+  void log_in(Pending& pending);
+  void on_login(Pending& pending, std::span<const ReplyTree::Taken> answers);
+  void select(Pending& pending);
+  void set_session(Pending& pending);
+  void begin_exchange(Pending& pending);
   void step(Pending& pending, Step step);
-  void select_again(Pending& pending);
   void take(const Receipt& receipt, const Marks& marks);
   void take_report(StatusReply&& reply);
   void take(ReplyTree::Taken reply);
@@ -148,9 +147,9 @@ class HttpFront final : public Front {
   std::deque<Pending> pending_;
   std::size_t request_bytes_ = 0;  // that the exchanges of pending_ keep of their requests
   EarlyLogin early_;
-  Bytes keyspace_ = "main";       // of the connection, as the node has it; empty: one that is gone
+  Bytes keyspace_ = "main";       // of the connection, as the node has it
   std::optional<Login> login_;    // the same; nothing: as it began
-  bool login_in_doubt_ = false;   // the node may no longer accept login_
+  bool is_outdated_ = false;      // those two may no longer hold
   bool password_proven_ = false;  // login_ is `default`, which was found to need its password
   bool positioned_ = false;  // the connection may have a session's position, of an earlier request
   Words words_;              // what args_ views; the node may look at them when it has answered

@@ -31,6 +31,8 @@ class HttpLogin : public testing::Test {
     return node_.take();
   }
 
+  const Request reset_{"RESET"};
+  const Request status_{"KV.STATUS"};
   HttpOptions options_;
   TestClient node_{[this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
                    answer_users};
@@ -46,11 +48,24 @@ TEST_F(HttpLogin, EachRequestIsItsOwnUsers) {
                     HasSubstr("WWW-Authenticate: Basic realm=\"kvorum\""), HasSubstr("WRONGPASS"),
                     Not(HasSubstr("bob"))));
   get("/v1/status", "bearer pw");
-  EXPECT_THAT(node_.asked(),
-              ElementsAre(ElementsAre("AUTH", "bob", "pw"), ElementsAre("KV.STATUS"),
-                          ElementsAre("KV.STATUS"), ElementsAre("RESET"), ElementsAre("KV.STATUS"),
-                          ElementsAre("AUTH", "bob", "no"), ElementsAre("AUTH", "default", "pw"),
-                          ElementsAre("KV.STATUS")));
+  EXPECT_THAT(node_.asked(), ElementsAre(reset_, ElementsAre("AUTH", "bob", "pw"), status_, status_,
+                                         reset_, status_, reset_, ElementsAre("AUTH", "bob", "no"),
+                                         reset_, ElementsAre("AUTH", "default", "pw"), status_));
+}
+
+TEST_F(HttpLogin, TheNextUserGetsNeitherTheKeyspaceNorTheSessionOfTheLast) {
+  get("/v1/kv/k?keyspace=fast&level=session", "Bearer ann:pw");
+  const auto before = std::ssize(node_.asked());
+  get("/v1/kv/k", "Bearer bob:pw");
+  EXPECT_THAT(
+      std::vector(node_.asked().begin() + before, node_.asked().end()),
+      ElementsAre(reset_, ElementsAre("AUTH", "bob", "pw"), ElementsAre("KV.SESSION", "NEW"),
+                  ElementsAre("KV.RECEIPT", "KV.GET", "k")));
+}
+
+TEST_F(HttpLogin, NothingRunsAfterAFailedLogin) {
+  get("/v1/kv/k?keyspace=fast&level=session", "Bearer bob:no");
+  EXPECT_THAT(node_.asked(), ElementsAre(reset_, ElementsAre("AUTH", "bob", "no")));
 }
 
 TEST(HttpPasswordChange, EveryRequestWithTheOldPasswordFails) {
@@ -69,7 +84,7 @@ TEST(HttpPasswordChange, EveryRequestWithTheOldPasswordFails) {
   };
   EXPECT_NE(status("old"), "401");
   password = "new";
-  client.front().on_passwords_changed();
+  client.front().on_session_outdated();
   EXPECT_EQ(status("old"), "401");
   EXPECT_EQ(status("old"), "401");
   EXPECT_NE(status("new"), "401");
@@ -112,8 +127,7 @@ class HttpLongBody : public HttpLogin {
 TEST_F(HttpLongBody, IsDroppedWithoutCredentialsAndTheConnectionGoesOn) {
   EXPECT_THAT(put(""), AllOf(StartsWith("HTTP/1.1 401"), HasSubstr("NOAUTH")));
   get("/v1/status", "Bearer pw");
-  EXPECT_THAT(node_.asked(),
-              ElementsAre(ElementsAre("AUTH", "default", "pw"), ElementsAre("KV.STATUS")));
+  EXPECT_THAT(node_.asked(), ElementsAre(reset_, ElementsAre("AUTH", "default", "pw"), status_));
 }
 
 TEST_F(HttpLongBody, IsDroppedAfterOneFailedLogin) {
@@ -125,8 +139,8 @@ TEST_F(HttpLongBody, IsDroppedAfterOneFailedLogin) {
 TEST_F(HttpLongBody, IsKeptAfterALoginThatPrecedesItsEnd) {
   put("Authorization: Bearer bob:pw\r\n");
   EXPECT_EQ(asked_early_, 1u);
-  EXPECT_THAT(node_.asked(),
-              ElementsAre(ElementsAre("AUTH", "bob", "pw"), testing::Contains(half_ + half_)));
+  const Request login{"AUTH", "bob", "pw"};
+  EXPECT_THAT(node_.asked(), ElementsAre(login, reset_, login, testing::Contains(half_ + half_)));
 }
 
 TEST(Base64, ComesBack) {

@@ -53,7 +53,7 @@ struct HttpRefusal {
 };
 
 struct HttpLimits {
-  std::size_t header_bytes = std::size_t{32} << 10;
+  std::size_t header_bytes = std::size_t{128} << 10;  // a cursor may be a key of 64 KiB in Base64
   std::size_t body_bytes = std::size_t{16} << 20;
 };
 

@@ -31,6 +31,7 @@ const std::vector<Path>& paths() {
       {"/v1/replicas/", {Method::kGet}, true, true, true},
       {"/v1/history", {Method::kGet}, false, true},
       {"/v1/keys", {Method::kGet}, false, true},
+      {"/v1/permissions", {Method::kGet}, false, true},
       {"/v1/policies/keyspaces", {Method::kGet, Method::kPut}, false, true},
       {"/v1/policies/prefixes", {Method::kGet, Method::kPut, Method::kDelete}, false, true},
       {"/v1/policies/users", {Method::kGet, Method::kPut}, false, true},
@@ -159,6 +160,9 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   }
   if (path.path == "/v1/keys") {
     return keys_exchange(request, target);
+  }
+  if (path.path == "/v1/permissions") {
+    return permissions_exchange(target);
   }
   if (path.path == "/v1/policies/keyspaces") {
     return keyspace_policies_exchange(request.method, target);

@@ -207,7 +207,7 @@ TEST_F(Http, LevelKeyspaceAndSessionComeFromQueryOrFields) {
                   ElementsAre("SELECT", "main"), ElementsAre("KV.RECEIPT", "KV.GET", "k"),
                   ElementsAre("KV.SESSION", "NEW"),
                   ElementsAre("KV.RECEIPT", "KV.AT", "session", "KV.GET", "k"),
-                  ElementsAre("SELECT", "nowhere"), ElementsAre("KV.SESSION", "NEW")));
+                  ElementsAre("SELECT", "nowhere")));
   EXPECT_THAT(other.take(), HasSubstr("no such keyspace"));
 }
 
@@ -609,12 +609,15 @@ TEST_F(Http, ResponsesThatWaitAreBounded) {
 
 TEST_F(Http, AKeyspaceThatWasDroppedIsChosenAgain) {
   ask("PUT /v1/kv/k?keyspace=fast", "", "1");
-  rows_.failure = Error{ErrorCode::kNoKeyspace, {}};
-  EXPECT_THAT(ask("PUT /v1/kv/k?keyspace=fast", "", "2"), StartsWith("HTTP/1.1 204"));
-  EXPECT_THAT(ask("PUT /v1/kv/k?keyspace=fast", "", "3"), StartsWith("HTTP/1.1 204"));
+  node_.front().on_session_outdated();
+  node_.hold();
+  node_.send(request("PUT /v1/kv/k?keyspace=fast", "", "2") +
+             request("PUT /v1/kv/k?keyspace=fast", "", "3"));
+  node_.release();
   const auto select = ElementsAre("SELECT", "fast");
   const auto set = [](const char* value) { return ElementsAre("KV.RECEIPT", "SET", "k", value); };
-  EXPECT_THAT(node_.asked(), ElementsAre(select, set("1"), set("2"), select, set("2"), set("3")));
+  EXPECT_THAT(node_.asked(),
+              ElementsAre(select, set("1"), ElementsAre("RESET"), select, set("2"), set("3")));
 }
 
 TEST_F(Http, APrefixReadTakesNothingFromTheSessionsPosition) {

@@ -38,6 +38,9 @@ inline constexpr ByteView kKeyspaceRecord = "keyspace";
 inline constexpr ByteView kPlacementRecord = "placement";
 inline constexpr ByteView kStalenessRecord = "staleness";
 inline constexpr ByteView kSampleRecord = "sample";
+inline constexpr ByteView kActionRecord = "action";
+
+inline constexpr ByteView kPermissionsTitle = "Permissions";
 
 // What the tools read from the INFO of another process: kvorum, Redis or Valkey.
 struct RemoteInfo {

@@ -125,7 +125,7 @@ class Server final : public node::Connections {
   void set_protocol(node::ConnId conn, int version) override;
   void close_after_replies(node::ConnId conn) override;
   void cut(node::ConnId conn) override;
-  void on_passwords_changed(node::ConnId conn) override;
+  void on_session_outdated(node::ConnId conn) override;
   std::size_t unread(node::ConnId conn) override;
   void pause(bool on) override;
   bool has_room(node::ConnId conn) override;

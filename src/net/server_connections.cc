@@ -81,9 +81,9 @@ void Server::set_protocol(node::ConnId conn, int version) {
   }
 }
 
-void Server::on_passwords_changed(node::ConnId conn) {
+void Server::on_session_outdated(node::ConnId conn) {
   if (auto* const session = impl_->clients(conn).find(conn)) {
-    session->on_passwords_changed();
+    session->on_session_outdated();
   }
 }
 

@@ -360,6 +360,7 @@ void Replica::refresh_metadata() {
   const auto first_new = cluster_.metadata.keyspaces().next_partition;
   if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.founders())) {
     dispatch_.transactions.abort_in_new_keyspaces(sessions_, first_new);
+    cluster_.keyspaces.on_metadata();
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     share_stored_flushes();

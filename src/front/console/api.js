@@ -160,9 +160,9 @@ function adoptHealth(health, theirs) {
   });
 }
 
-// Fails if the node is down or rejects the credentials. It needs no permission.
-/** @type {() => Promise<unknown>} */
-export const checkLogin = () => call("", "healthz", { timeoutMs: STATUS_TIMEOUT_MS });
+// Fails if the node is down or needs other credentials. It needs no permission.
+/** @type {() => Promise<UserPermissions>} */
+export const fetchPermissions = () => call("", "v1/permissions", { timeoutMs: STATUS_TIMEOUT_MS });
 
 // The cluster as this page's node sees it, completed by the nodes that it does not hear.
 /** @type {() => Promise<Cluster>} */

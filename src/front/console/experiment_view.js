@@ -22,7 +22,9 @@ import { areConcurrent } from "./vector_view.js";
 
 const MIN_REPLICAS = 3;
 const KEY_TTL_MS = "3600000";
-const FAULT_DURATION = "10m";  // ends the faults of an abandoned experiment
+// The page renews its faults, so they soon end if it is closed or its user is deleted.
+const FAULT_DURATION = "30s";
+const FAULT_RENEWAL_MS = 10000;
 /** @type {Record<string, string>} */
 const FAILURES = { next: "The step did not go as expected", end: "Some links are still cut" };
 
@@ -54,6 +56,45 @@ function obstacle() {
   return cluster.faults.length > 0 ? "Heal all links to start an experiment." : "";
 }
 
+// `bases` has the base URL of each node.
+/** @param {Map<number, string>} bases */
+function isolator(bases) {
+  /** @type {Map<number, number>} */
+  const isolated = new Map();  // with the timer that renews the node's faults
+  /** @type {Promise<unknown>} */
+  let last = Promise.resolve();
+  // A sign-out may reconnect in the middle of a step or of a renewal.
+  /** @type {(change: () => Promise<unknown>) => Promise<void>} */
+  const inTurn = async (change) => { await (last = last.then(change, change)); };
+  /** @type {(node: number) => Promise<boolean>} */
+  const isCut = async (node) => isIsolated(await call(bases.get(node), "v1/cluster"), node);
+  /** @type {(node: number) => Promise<void>} */
+  const cut = (node) => sendFault(`cut ${node} * for ${FAULT_DURATION}`);
+  /** @type {(node: number) => Promise<void>} */
+  const renew = (node) =>
+    inTurn(async () => isolated.has(node) && await isCut(node) && cut(node)).catch(() => {});
+  return {
+    isolate: (/** @type {number[]} */ ...nodes) => inTurn(() => Promise.all(nodes.map((node) => {
+      clearInterval(isolated.get(node));
+      isolated.set(node, setInterval(() => renew(node), FAULT_RENEWAL_MS));
+      return cut(node);
+    }))),
+    reconnect: () => inTurn(async () => {
+      isolated.forEach((timer) => clearInterval(timer));
+      for (const node of isolated.keys()) {
+        await sendFault(`heal ${node} *`);
+        isolated.delete(node);
+      }
+    }),
+    // A step would explain its result by an isolation that no longer exists.
+    checkIsolation: () => Promise.all([...isolated.keys()].map(async (node) => {
+      if (!await isCut(node)) {
+        throw new Interruption(`the links of node ${node} were healed too early`);
+      }
+    })),
+  };
+}
+
 /** @type {(keyspace: string, key: string) => Promise<Bench>} */
 async function prepareBench(keyspace, key) {
   const bases = new Map([[cluster.home, ""], ...directNodes(cluster)]);
@@ -66,29 +107,11 @@ async function prepareBench(keyspace, key) {
       replicas.some(({ node, error }) => error || !bases.has(node))) {
     throw new Error(`it needs at least three replicas in ${keyspace}, and all must be up`);
   }
-  const isolated = new Set();
-  /** @type {Promise<unknown>} */
-  let cutting = Promise.resolve();  // a sign-out may reconnect in the middle of a step
-  // A step would explain its result by an isolation that no longer exists.
-  const checkIsolation = () => Promise.all([...isolated].map(async (node) => {
-    if (!isIsolated(await call(bases.get(node), "v1/cluster"), node)) {
-      throw new Interruption(`the links of node ${node} were healed too early`);
-    }
-  }));
+  const { isolate, reconnect, checkIsolation } = isolator(bases);
   return {
     nodes: replicas.map(({ node }) => node).sort((a, b) => a - b),
-    isolate: async (...nodes) => {
-      nodes.forEach((node) => isolated.add(node));
-      cutting = Promise.all(nodes.map((node) => sendFault(`cut ${node} * for ${FAULT_DURATION}`)));
-      await cutting;
-    },
-    reconnect: async () => {
-      await cutting.catch(() => {});
-      for (const node of isolated) {
-        await sendFault(`heal ${node} *`);
-        isolated.delete(node);
-      }
-    },
+    isolate,
+    reconnect,
     read: (node, level) => checkIsolation().then(() =>
       requestInInspector("GET", { keyspace, key, node, level, value: "" }, {})),
     write: (node, level, value) => checkIsolation().then(() =>

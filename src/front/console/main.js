@@ -1,7 +1,7 @@
 // Polls the node, and passes its state to the views.
 
 import { adviceLoader, bindAdvice } from "./advice_view.js";
-import { checkLogin, loadCluster, poller } from "./api.js";
+import { loadCluster } from "./api.js";
 import { bindBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
 import { consoleLink, showNodes, showPlacement } from "./cluster_view.js";
 import { bindDocuments } from "./document_view.js";
@@ -11,18 +11,17 @@ import { bindExperiments, showExperiments, stopExperiment } from "./experiment_v
 import { showOverview, toneOf } from "./health_view.js";
 import { bindInspector, inspect, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
-import { deny, loadPermissions, may } from "./permissions.js";
+import { loadPermissions, may } from "./permissions.js";
 import { bindPolicies, policyPollers, setPolicyCluster } from "./policy_view.js";
 import { bindRates, ratePoller } from "./rate_view.js";
 import { showResources } from "./resource_view.js";
-import { bindSession, hasUsers, offerLogin } from "./session.js";
+import { bindSession, offerLogin } from "./session.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
 import { bindTabs, openTab, showTab } from "./tabs.js";
 
 /** @import { ApiError } from "./api.js" */
 
 const POLL_MS = 500;
-const USERS_POLL_MS = 10000;
 
 // What a tab loads while it is open, besides the cluster's state.
 /** @type {Record<string, Poller[]>} */
@@ -33,16 +32,6 @@ const POLLERS = {
 const main = document.querySelector("main");
 /** @type {?{cluster: Cluster, at: Date}} */
 let last = null;  // the last cluster state, and when it arrived
-/** @type {?ApiError} */
-let denial = null;  // why the user may not see the cluster
-
-// Signing in is offered once the cluster is known to have users or permissions.
-const usersPoller = poller("v1/policies/users", USERS_POLL_MS, (result) => {
-  if (result.users?.length > 1 || result.status === 403) {
-    offerLogin();
-    usersPoller.stop();
-  }
-});
 
 /** @type {(tone: string, text: string) => void} */
 function showHealth(tone, text) {
@@ -83,9 +72,6 @@ function showMain(mode, cluster) {
 
 /** @type {(cluster: Cluster) => void} */
 function showCluster(cluster) {
-  if (last === null && !hasUsers()) {
-    usersPoller.start();
-  }
   last = { cluster, at: new Date() };
   document.title = `kvorum node ${cluster.home}`;
   render(byId("home"), `node ${cluster.home} · version ${cluster.status.node.version}`);
@@ -120,36 +106,32 @@ function showDown(error) {
   }
 }
 
-/** @type {(error: ApiError) => void} */
-function showRestricted(error) {
+function showRestricted() {
   showHealth("warn", "restricted");
   render(byId("notices"), html("p.notice.warn",
-    `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
+    "The cluster's state and load need the permissions for INFO and KV.STATUS."));
   showMain("restricted", null);
 }
 
-// Returns false if the node rejects the credentials. A denied request is not repeated, because each
-// one counts in the ACL log.
-async function refresh() {
-  /** @type {any} */
-  const result = await (denial ? checkLogin() : loadCluster()).catch((error) => error);
-  const error = result instanceof Error ? /** @type {ApiError} */ (result) : null;
-  if (error?.status === 401) {
-    return false;
-  }
-  if (error?.status === 403) {
-    denial = error;
-    deny("status");
+// Returns null if the user may not see the cluster.
+async function loadState() {
+  if (await loadPermissions()) {
     offerLogin();
   }
-  const isDown = error && error !== denial;
-  if (!isDown && hasUsers()) {
-    await loadPermissions(denial ? null : result.keyspaces);
+  return may("status") ? loadCluster() : null;
+}
+
+// Returns false if the node rejects the credentials.
+async function refresh() {
+  /** @type {any} */
+  const result = await loadState().catch((error) => error);
+  if (result?.status === 401) {
+    return false;
   }
-  if (isDown) {
-    showDown(error);
-  } else if (denial) {
-    showRestricted(denial);
+  if (result === null || result.status === 403) {
+    showRestricted();
+  } else if (result instanceof Error) {
+    showDown(/** @type {ApiError} */ (result));
   } else {
     showCluster(result);
   }

@@ -145,7 +145,7 @@ function userTable(users) {
   byId("users-form").hidden = false;
   return table(["User", "Level", ""], users.map(({ level }, i) =>
     html("tr", html("td", html("code", names[i])), levelCell(level),
-      html("td", rowButton("Edit", names[i], "users", { "data-user": names[i] })))));
+      html("td", rowButton("Edit", names[i], "alter-user", { "data-user": names[i] })))));
 }
 
 // A kind names the endpoint, the member of its response, and the elements that show it.

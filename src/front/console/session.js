@@ -20,7 +20,6 @@ let user = null;
 let phase = "login";
 
 export const isSignedIn = () => user !== null;
-export const hasUsers = () => isSignedIn() || !byId("account").hidden;
 export const offerLogin = () => { byId("account").hidden = false; };
 
 /** @type {(form: LoginForm) => void} */

@@ -293,6 +293,12 @@ interface UserPolicy {
   level?: string;
 }
 
+interface UserPermissions {
+  access: { has_users: number };
+  actions: { name: string; allowed: number }[];
+  keyspaces: { name: string }[];
+}
+
 interface Poller {
   start(): void;
   stop(): void;

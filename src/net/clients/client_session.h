@@ -56,7 +56,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void mute(std::uint64_t replies) { front_->mute(replies); }
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
-  void on_passwords_changed() { front_->on_passwords_changed(); }
+  void on_session_outdated() { front_->on_session_outdated(); }
   void close_after_replies() {
     closing_ = true;
     front_->on_closing();

@@ -289,6 +289,57 @@ class Lists(HttpTest):
         pairs = self.ask(2, "GET", "/get-prefix?key=even").json()
         self.assertEqual(pairs, {f"even:{i}": str(i) for i in range(0, 300, 2)})
 
+    def test_a_listing_continues_after_the_longest_keys(self):
+        keys = ["k" * 65535 + last for last in "abc"]
+        for key in keys:
+            self.cluster.ask(1, "SET", key, "v")
+        found, cursor = [], "0"
+        while cursor is not None:
+            page = self.ask(1, "GET", f"/v1/kv?limit=1&cursor={cursor}")
+            self.assertEqual(page.status, 200)
+            found += [item["key"] for item in page.json()["items"]]
+            cursor = page.json()["cursor"]
+        self.assertEqual(found, keys)
+
+
+class SharedConnection(HttpTest):
+    nodes = 1
+
+    def statuses(self, sock, *requests):
+        """Pipelines a PUT for each (user, query, body)."""
+        sock.sendall("".join(
+            f"PUT /v1/kv/k?{query} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n"
+            + (f"Authorization: Bearer {user}:pw\r\n" if user else "") + f"\r\n{body}"
+            for user, query, body in requests).encode())
+        received = b""
+        while len(found := re.findall(rb"HTTP/1.1 (\d+) ", received)) < len(requests):
+            part = sock.recv(65536)
+            self.assertTrue(part, received)
+            received += part
+        return [int(status) for status in found]
+
+    def test_a_user_needs_no_permission_for_what_the_last_one_did(self):
+        self.cluster.ask(1, "ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all")
+        self.cluster.ask(1, "ACL", "SETUSER", "bob", "on", ">pw", "~*", "+set")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", ">pw")
+        sock = self.raw(1)
+        ann = ("ann", "keyspace=fast&level=session", "v")
+        for body in ("short", "long" * 100000):
+            self.assertEqual(self.statuses(sock, ann, ("bob", "", body)), [204, 204])
+            self.assertEqual(self.statuses(sock, ann, (None, "", "v")), [204, 401])
+            self.assertEqual(self.statuses(sock, ("bob", "", body), (None, "", "v")), [204, 401])
+
+    def test_pipelined_requests_find_a_keyspace_that_was_made_again(self):
+        sock = self.raw(1)
+        for _ in range(3):
+            self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "again")
+            wait_for(lambda: self.ask(1, "PUT", "/v1/kv/k?keyspace=again", b"").status == 204,
+                     "the keyspace")
+            puts = [(None, "keyspace=again", str(i)) for i in range(5)]
+            self.assertEqual(self.statuses(sock, *puts), [204] * 5)
+            self.assertEqual(self.ask(1, "GET", "/v1/kv/k?keyspace=again").body, b"4")
+            self.cluster.ask(1, "KV.KEYSPACE", "DROP", "again")
+
 
 class Leaderless(HttpTest):
     nodes = 4

@@ -123,13 +123,43 @@ class Experiments(ConsoleTest):
                 ? Promise.reject(new TypeError("offline")) : original(url, options);
             };""")
         self.steps("links are cut")
-        self.assertIn("cut 3 * for 10m", self.driver.execute_script("return window.sent"))
+        self.assertIn("cut 3 * for 30s", self.driver.execute_script("return window.sent"))
         self.click("[data-action=end]")
         self.expect("#experiment-error", "Some links are still cut")
         self.expect("[data-action=end]", "Stop and reconnect")
         self.driver.execute_script("window.failing = false")
         self.click("[data-action=end]")
         self.assert_healed()
+
+    def test_faults_are_renewed_until_they_are_healed_or_their_user_is_deleted(self):
+        self.cluster.ask(1, "ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all")
+        self.open()
+        self.click("#account")
+        self.sign_in("ann", "pw")
+        self.driver.execute_script("""
+            const [fetch, setInterval] = [window.fetch, window.setInterval];
+            window.cuts = 0;
+            window.renew = null;
+            window.setInterval = (renew, ms) => setInterval(window.renew = renew, ms / 20);
+            window.fetch = (url, options) => {
+              if (!options?.body?.startsWith("cut")) return fetch(url, options);
+              window.cuts += 1;
+              return fetch(url, { ...options, body: options.body.replace("30s", "5s") });
+            };""")
+        self.click("[data-action=conflict]")
+        self.steps("links are cut")
+        wait_for(lambda: self.driver.execute_script("return window.cuts > 12"), "renewals")
+        self.steps("does not hear", "Both sides")
+        wait_for(lambda: self.cluster.ask(3, "KV.FAULT", "heal")
+                 and self.driver.execute_script("return window.renew()") is None
+                 and not self.cluster.ask(3, "KV.FAULT", "status"), "a heal that lasts")
+        self.click("[data-action=end]")
+        self.expect("#health", "healthy")
+        self.click("[data-action=conflict]")
+        self.steps("links are cut")
+        self.cluster.ask(1, "ACL", "DELUSER", "ann")
+        self.expect("#login:not([hidden]) #login-reason", "invalid")
+        wait_for(lambda: not self.cluster.ask(3, "KV.FAULT", "status"), "the end of the faults")
 
     def test_an_experiment_names_the_keyspace_that_it_lacks(self):
         wait_for(lambda: self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast"), "the drop")

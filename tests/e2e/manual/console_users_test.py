@@ -102,21 +102,33 @@ class Users(ConsoleTest):
         self.assertEqual(self.visible("#inspector button"), ["Inspect", "Read"])
         self.shoot("reader")
 
-    def test_finding_out_the_permissions_changes_nothing(self):
-        self.add_user("ann", "~*", "+@all")
-        self.cluster.ask(1, "SET", "kvorum:probe", "kept")
-        self.cluster.ask(1, "KV.POLICY", "SET", "main", "kvorum:probe", "prefix")
-
-        def state():
-            return [self.cluster.ask(1, *command.split()) for command in (
-                "GET kvorum:probe", "KV.POLICY LIST", "ACL LIST", "ACL LOG", "KV.FAULT status",
-                "KV.KEYSPACE DESCRIBE main")]
-        before = state()
+    def test_finding_out_the_permissions_is_neither_audited_nor_denied(self):
+        self.add_user("ann", "~*", "+@all", "-acl")
+        self.add_user("reader", "~*", "+@read")
         self.open_as("ann")
-        self.assertIsNone(self.find("body").get_attribute("data-denied"))
-        self.assertEqual(state(), before)
+        self.assertEqual(self.find("body").get_attribute("data-denied"), "users alter-user")
+        self.driver.get("about:blank")
+        self.open_as("reader", "restricted")
+        self.assertEqual(self.cluster.ask(1, "ACL", "LOG"), [])
         with open(os.path.join(self.cluster.data, "node1.log"), encoding="utf-8") as log:
-            self.assertNotRegex(log.read(), "audit: .*(ALTER|SETUSER default|POLICY DEL)")
+            self.assertNotRegex(log.read(), "audit: (ann|reader)")
+
+    def test_the_page_follows_a_change_of_the_permissions(self):
+        self.add_user("ann", "~*", "+@read")
+        self.open_as("ann", "restricted")
+        self.assertEqual(self.visible("#inspector :is(#read, #write)"), ["Read"])
+        self.add_user("ann", "+@all")
+        self.expect("#health", "healthy")
+        self.assertEqual(self.visible("#inspector :is(#read, #write)"), ["Read", "Write"])
+
+    def test_a_restricted_anonymous_page_is_emptied_when_default_gets_a_password(self):
+        self.cluster.ask(1, "SET", "secret", "v")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", "-info")
+        self.open(health="restricted", tab="keys")
+        self.expect("#key-list code", "secret")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", ">pw")
+        self.expect("#login:not([hidden]) #login-reason", "requires a login")
+        self.assertNotIn("secret", self.everything())
 
 
 class OverTls(ConsoleTest):

@@ -24,6 +24,12 @@ ByteView denied_object(Denial::Reason reason) {
                                                : "command";
 }
 
+// Any user may ask for its own permissions, and leave a session that another user has begun.
+bool needs_no_permission(Handler handler, Args args) {
+  return (handler == Handler::kInfo && asks_for_permissions(args)) ||
+         (handler == Handler::kKvSession && args.size() == 2 && same_word(args[1], "NEW"));
+}
+
 }  // namespace
 
 Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args args) {
@@ -91,6 +97,9 @@ Result<void> Authorizer::authorize_hosted(const Session& lane, const Parsed& par
 
 Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                               Args args) const {
+  if (needs_no_permission(parsed.handler, args)) {
+    return {};
+  }
   if (parsed.handler == Handler::kKvMembers && args.size() == 2) {
     if (const auto* const discovery = access::find_cluster_command(args)) {
       return denial_for(user, *discovery);

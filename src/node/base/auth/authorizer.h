@@ -6,6 +6,7 @@
 
 #include "access/cluster_rules.h"
 #include "access/rules.h"
+#include "base/ascii.h"
 #include "commands/arguments.h"
 #include "commands/commands.h"
 #include "commands/rights.h"
@@ -21,6 +22,11 @@
 #include "node/base/session/sessions.h"
 
 namespace kvorum::node {
+
+// Whether this INFO asks only what its own user may do.
+inline bool asks_for_permissions(Args info) {
+  return info.size() == 2 && same_word(info[1], "permissions");
+}
 
 class Authorizer {
  public:

@@ -118,7 +118,7 @@ void Logins::refresh() {
       revoked.push_back(id);
     } else if (user->name != session->login.user->name || changed.contains(user->name)) {
       session->transaction.refuse();  // its commands were allowed by other rules
-      deps_.sessions.connections().on_passwords_changed(id);
+      deps_.sessions.connections().on_session_outdated(id);
     }
     set_user(*session, stays ? user : nullptr);
   }

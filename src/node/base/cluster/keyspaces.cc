@@ -85,6 +85,15 @@ void Keyspaces::bind(Handlers& handlers) {
                     [this](Session&, Args args, ReplyWriter& reply) { describe(args, reply); });
 }
 
+// The name by which a connection has selected its keyspace may be another one's now.
+void Keyspaces::on_metadata() const {
+  for (const auto& [id, session] : changes_.sessions) {
+    if (session->keyspace != KeyspaceId()) {
+      changes_.sessions.connections().on_session_outdated(id);
+    }
+  }
+}
+
 Error Keyspaces::missing() const {
   return !metadata_.is_formed()
              ? health_.not_formed()

@@ -23,6 +23,8 @@ class Keyspaces {
             const MetadataChange::Deps& changes)
       : membership_(membership), metadata_(metadata), health_(health), changes_(changes) {}
   void bind(Handlers& handlers);
+  // After the table has changed.
+  void on_metadata() const;
   // The check may refuse a new keyspace.
   using CreateCheck = std::function<Result<void>(const Keyspace&)>;
   void on_create(CreateCheck check) { check_create_ = std::move(check); }

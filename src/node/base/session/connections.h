@@ -61,8 +61,8 @@ class Connections {
   virtual void mute(ConnId, std::uint64_t /*replies*/) {}
   virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
   virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
-  // A protocol with credentials in every request has to check them again.
-  virtual void on_passwords_changed(ConnId) {}
+  // A protocol that names its user and keyspace in every request has to look them up again.
+  virtual void on_session_outdated(ConnId) {}
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()
   // tells when.
   virtual bool has_room(ConnId conn) = 0;

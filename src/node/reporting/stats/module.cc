@@ -16,6 +16,7 @@
 #include "node/base/version.h"
 #include "node/reporting/stats/info_request.h"
 #include "node/reporting/stats/node_settings.h"
+#include "node/reporting/stats/permissions.h"
 
 namespace kvorum::node {
 namespace {
@@ -130,17 +131,21 @@ StatsModule::StatsModule(const Deps& deps)
 void StatsModule::bind(const Deps& deps) {
   auto& handlers = deps.handlers;
   saves.bind(handlers);
-  handlers.on_reply(Handler::kInfo, [this](Session& session, Args args, ReplyWriter& reply) {
-    auto report = info.collect(args.subspan(1), session.keyspace,
-                               session.door == Door::kCluster ? &session : nullptr);
-    for (auto& section : report.sections) {
-      if (section.title == status::kEventsTitle) {
-        section.fields.emplace_back(status::kSlowLogAccessField,
-                                    may_read_slow_log(session.login.user));
-      }
-    }
-    write_report(reply, {std::move(report)});
-  });
+  handlers.on_reply(
+      Handler::kInfo, [this, &auth = deps.auth](Session& session, Args args, ReplyWriter& reply) {
+        if (asks_for_permissions(args) && session.login.user != nullptr) {
+          return write_report(reply, {report_permissions(*session.login.user, auth)});
+        }
+        auto report = info.collect(args.subspan(1), session.keyspace,
+                                   session.door == Door::kCluster ? &session : nullptr);
+        for (auto& section : report.sections) {
+          if (section.title == status::kEventsTitle) {
+            section.fields.emplace_back(status::kSlowLogAccessField,
+                                        may_read_slow_log(session.login.user));
+          }
+        }
+        write_report(reply, {std::move(report)});
+      });
   handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
     if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1))) {
       return nullptr;

@@ -45,6 +45,19 @@ struct DatabaseRules : testing::Test {
   TestCluster cluster{3};
 };
 
+TEST_F(DatabaseRules, EveryUserLearnsItsOwnPermissionsWithoutADenial) {
+  admin("ACL SETUSER u resetkeys ~a:* -@all +@read +select +kv.policy|set");
+  const auto report = log_in().ask("INFO permissions");
+  for (const auto* part : {"name=shop", "name=read,allowed=1", "name=set-prefix,allowed=1",
+                           "name=status,allowed=0", "name=write,allowed=0", "has_users:1"}) {
+    EXPECT_THAT(report, testing::HasSubstr(part));
+  }
+  EXPECT_THAT(report, Not(testing::HasSubstr("name=main")));
+  EXPECT_EQ(cluster.ask(2, "ACL LOG"), "[]");
+  EXPECT_THAT(log_in().ask("INFO permissions server"), StartsWith("-NOPERM"));
+  EXPECT_THAT(cluster.ask(2, "INFO permissions"), Not(testing::HasSubstr("allowed=0")));
+}
+
 TEST_F(DatabaseRules, DenyEveryUseOfTheSelectedDatabase) {
   auto client = log_in("main");
   for (const auto* line : {"GET secret",
