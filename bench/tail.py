@@ -8,8 +8,8 @@ The load is half GETs and half SETs, sent to the leader or primary. The two syst
   backup      during `kvorum backup` from the leader; for Valkey, `redis-cli --rdb`
   log         while a paused follower catches up from the log
   snapshot    while a paused follower catches up from a snapshot
-  compaction  while the leader compacts or rewrites its files; for Valkey, during `BGREWRITEAOF`.
-              The load runs unmeasured until it causes that, which can take several minutes
+  compaction  while the leader compacts or rewrites its files; for Valkey, during `BGREWRITEAOF`
+              on all nodes. The load runs unmeasured until it causes that, which can take minutes
 
 The last four cases measure only while their event lasts, and also run `steady` for comparison.
 KVORUM_BIN and VALKEY_SERVER are the programs.

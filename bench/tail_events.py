@@ -167,22 +167,32 @@ def follow_compaction(system: Ours) -> str:
             f"in the first {last_write - start:.1f} s")
 
 
+def ask_all(system: Any, *words: str) -> list[str]:
+    replies = []
+    for node in range(1, info_number(system.port(system.leader()), "connected_slaves") + 2):
+        with Connection(system.port(node), TIMEOUT_SECONDS) as connection:
+            replies.append(connection.ask(*words))
+    return replies
+
+
 def rewrite_log(system: Any) -> str:
+    """On all nodes, because those of kvorum all take the same writes, and so compact too."""
     start = time.monotonic()
-    system.ask("BGREWRITEAOF")
+    ask_all(system, "BGREWRITEAOF")
     await_no_rewrite(system)
-    if "aof_last_bgrewrite_status:ok" not in system.ask("INFO", "persistence"):
+    if not all("aof_last_bgrewrite_status:ok" in info
+               for info in ask_all(system, "INFO", "persistence")):
         sys.exit(f"tail.py: {system.name} failed to rewrite its log")
     seconds = time.monotonic() - start
     size = info_number(system.port(system.leader()), "aof_base_size")
-    return f"the primary's rewrite wrote {size / 1e6:,.0f} MB in {seconds:.1f} s"
+    return f"each node's rewrite wrote {size / 1e6:,.0f} MB, within {seconds:.1f} s"
 
 
 def await_no_rewrite(system: Any) -> None:
     def is_idle() -> bool:
         time.sleep(COMPACTION_POLL_SECONDS)
-        return not re.search(r"aof_rewrite_(in_progress|scheduled):1",
-                             system.ask("INFO", "persistence"))
+        return not any(re.search(r"aof_rewrite_(in_progress|scheduled):1", info)
+                       for info in ask_all(system, "INFO", "persistence"))
 
     wait_for(is_idle, f"the log rewrite of {system.name}", TIMEOUT_SECONDS)
 

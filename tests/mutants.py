@@ -6,7 +6,7 @@
 KVORUM is the program of the `mutants` build. The search begins in the corner case that a bug's row
 names, and continues with the default seeds. Exit 0: each one was caught within N seeds, by a seed
 that finds nothing while all of them sleep. "audit:NAME" is a bug that the audit must catch.
-A bug whose row says "raft-test" or "dynamo-test" must fail a scripted test of that build instead.
+A bug whose row says "FOLDER-test" must fail a scripted test of that folder instead.
 """
 import argparse
 import functools
@@ -20,7 +20,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
-SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*"}  # their suites
+SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",  # their suites
+            "node-test": "Rewrites.*", "store-test": "Staged.*:ReplacedData.*"}
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {
     "audit:read-without-quorum": "corner=frozen-leader",

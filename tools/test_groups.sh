@@ -195,7 +195,7 @@ test_mutants() { cmd_mutants "$@"; }
 
 cmd_mutants() {
   cmd_setup build lint
-  build_preset mutants kvorum raft_test dynamo_test
+  build_preset mutants kvorum raft_test dynamo_test node_test store_test
   say "mutation tests"
   python3 tests/mutants.py build/mutants/src/app/kvorum "$@"
   say "scenarios without their mechanisms"

@@ -139,7 +139,7 @@ class Database {
 
   void checkpoint() {
     auto& table = state_.table;
-    kv::CheckpointEncoder(table).encode(INT64_MAX);
+    kv::CheckpointEncoder(table, false).encode(INT64_MAX);
     while (table.free_some(state_.options.free_slice)) {
     }
   }

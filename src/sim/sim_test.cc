@@ -582,8 +582,8 @@ TEST(OptionsTest, ACornerCaseIsChosenByName) {
 }
 
 TEST(OptionsTest, EveryMutantNamesWhereItIsCaught) {
-  std::set<std::string_view> places = {"liveness",  "merge",       "passwords",
-                                       "raft-test", "dynamo-test", "scenario"};
+  std::set<std::string_view> places = {"liveness",    "merge",     "passwords",  "raft-test",
+                                       "dynamo-test", "node-test", "store-test", "scenario"};
   for (const auto name : corner_names()) {
     EXPECT_TRUE(corner_named(name, 1)) << name;
     EXPECT_TRUE(places.insert(name).second) << name;

@@ -229,7 +229,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   auto& data = descriptors[kData].options;
   data.level0_file_num_compaction_trigger = merged_files_usually();
   rows_cache_ = rocksdb::NewLRUCache(kCacheBytes, kCacheShardBits);
-  data.table_factory = row_tables(rows_cache_, finds_rows_);
+  data.table_factory = row_tables(rows_cache_, may_find_rows_);
   data.compression = rocksdb::kLZ4Compression;
   data.optimize_filters_for_hits = true;
   data.compaction_filter = &compaction_pauses_;

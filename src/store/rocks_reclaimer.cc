@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/mutant.h"
 #include "store/file_shrinker.h"
 #include "store/rocks_free_space.h"
 #include "store/rocks_keys.h"
@@ -109,9 +110,11 @@ void Reclaimer::work() {
 
 // Afterwards, all writes up to that one are durable and in tables, and no cursor precedes it.
 bool Reclaimer::await_flush_and_cursors(rocksdb::SequenceNumber sequence) {
-  rotation_wanted_ = true;
-  return await(
-      [&] { return !rotation_wanted_ && !is_flushing_() && !has_cursor_before(sequence); });
+  rotation_wanted_ = !KVORUM_MUTANT(kDeleteBeforeSwitch);
+  return await([&] {
+    return !rotation_wanted_ && !is_flushing_() &&
+           (!has_cursor_before(sequence) || KVORUM_MUTANT(kDeleteUnderCursor));
+  });
 }
 
 // The deletion of a table is durable at once, and ignores the snapshots of cursors.

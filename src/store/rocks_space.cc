@@ -33,6 +33,9 @@ void RocksStore::set_data_bytes(PartitionId partition, std::uint64_t bytes) {
   if (bytes == 0) {
     data_bytes_.erase(partition);
   }
+  if (all_data_bytes_ >= options_.lookup_data_bytes) {
+    may_find_rows_ = true;
+  }
 }
 
 Result<void> RocksStore::commit_with_drops(bool sync) {

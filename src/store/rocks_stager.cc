@@ -6,6 +6,7 @@
 #include <optional>
 #include <variant>
 
+#include "base/mutant.h"
 #include "store/rocks_ingest.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_paced_files.h"
@@ -124,7 +125,7 @@ rocksdb::Status Stager::write(const Batches& batches, const Plan& plan,
   for (auto next = tables_.begin(); status.ok() && next != tables_.end();) {
     const auto& [target, table] = *next++;
     if (table.bytes >= setup_.table_bytes || overlap(added, target) != Overlap::kNone ||
-        publishes(batches, target.first) ||
+        (publishes(batches, target.first) && !KVORUM_MUTANT(kStagedNotIngested)) ||
         std::chrono::steady_clock::now() - table.used_at >= kIdleTableAfter) {
       status = ingest(target);
     }
@@ -156,7 +157,8 @@ rocksdb::Status Stager::append(const ChangeRows& rows) {
   if (rows.staging == Staging::kFirst) {
     discard(target);
     status = open(target);
-    if (status.ok()) {  // it does not cover the records of its own table
+    // It does not cover the records of its own table.
+    if (status.ok() && !KVORUM_MUTANT(kStagedLeftovers)) {
       status = tables_.at(target).writer->DeleteRange(key, rocks_keys::after(key));
     }
   }

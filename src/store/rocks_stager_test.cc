@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/prng.h"
+#include "base/test_mutant.h"
 #include "store/rocks_fixture.h"
 
 namespace kvorum::store::testing::rocks_stager_test {

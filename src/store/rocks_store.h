@@ -1,5 +1,5 @@
-// The store on RocksDB: rocks_open.cc opens and checks it, rocks.cc reads and writes. Nobody else
-// includes this.
+// The store on RocksDB: rocks_open.cc opens and checks it, rocks.cc writes, and rocks_read.cc
+// reads. Nobody else includes this.
 #pragma once
 
 #include <rocksdb/cache.h>
@@ -254,8 +254,9 @@ class RocksStore final : public Store {
   std::optional<TableVerifier> verifier_;  // during inspect()
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;
-  std::shared_ptr<rocksdb::Cache> rows_cache_;    // of blocks with rows
-  mutable std::atomic<bool> finds_rows_ = false;  // somebody has looked for single ones
+  std::shared_ptr<rocksdb::Cache> rows_cache_;       // of blocks with rows
+  mutable std::atomic<bool> finds_rows_ = false;     // somebody has looked for single ones
+  mutable std::atomic<bool> may_find_rows_ = false;  // or may soon
   SplitValues split_values_;
 
   // Of the writing thread.

@@ -8,13 +8,15 @@ namespace {
 class Tables : public RocksTest {
  protected:
   // Of a table with about 1 MB of records.
-  rocksdb::TableProperties ingest_table(Store& store, ByteView prefix) {
+  rocksdb::TableProperties ingest_table(Store& store, ByteView prefix,
+                                        std::uint64_t data_bytes = 0) {
     RowChanges changes;
     for (int i = 0; i < 1000; ++i) {
       changes.put(fmt::format("{}{}", prefix, i), Bytes(1000, 'v'));
     }
     EXPECT_TRUE(
-        ingest(store, {ChangeRows{kOne, kFirst, changes}, PutPartition{kOne, "r"}}).value());
+        ingest(store, {ChangeRows{kOne, kFirst, changes}, PutPartition{kOne, "r", data_bytes}})
+            .value());
     fs::path newest;
     for (const auto& file : fs::directory_iterator(path_)) {
       if (file.path().extension() == ".sst" && file.path() > newest && file.file_size() > 5000) {
@@ -42,6 +44,14 @@ TEST_F(Tables, HaveLargeBlocksAndNoFilterUntilAValueIsLookedUp) {
   store.reset();
   const std::vector<std::optional<Bytes>> expected{Bytes(1000, 'v'), Bytes(1000, 'v'), {}};
   EXPECT_EQ(open()->find_rows(kOne, kFirst, {"a7", "b7", "b7x"}).value(), expected);
+}
+
+TEST_F(Tables, AreLaidOutForLookupsOnceThereIsMuchData) {
+  auto options = options_for(path_, true);
+  options.lookup_data_bytes = 2'000'000;
+  const auto store = open_rocks(options).value();
+  EXPECT_EQ(ingest_table(*store, "a", 1'000'000).filter_size, 0U);
+  EXPECT_GT(ingest_table(*store, "b", 2'000'000).filter_size, 1000U);
 }
 
 }  // namespace

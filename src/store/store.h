@@ -225,6 +225,8 @@ struct RocksOptions {
   int memtables = 4;  // of one column family; when all are full, writes wait for a flush
   // So many tables may wait while a compaction would free little. Each takes memory during it.
   int deferred_tables = 0;
+  // From so much data on, values may soon be cold, so new tables are laid out for lookups.
+  std::uint64_t lookup_data_bytes = UINT64_MAX;
   // Of the block cache, once find_rows() has been called.
   std::size_t lookup_cache_bytes = std::size_t{32} << 20;
   // Told at open about a torn tail that was cut off.

@@ -142,20 +142,30 @@ void Machine::begin_checkpoint(ByteView config, bool with_digest) {
 bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
   auto& s = *state_;
   CHECK(s.checkpoint.has_value());
-  auto& [encoder, dropped, record] = *s.checkpoint;
-  if (!encoder.encode(budget_ns)) {
+  if (!s.checkpoint->encoder.encode(budget_ns)) {
     return false;
   }
-  auto& out = batch.operations;
-  if (dropped) {
-    out.push_back(*dropped);
-  }
-  for (auto& piece : encoder.take_pieces()) {
-    out.push_back(store::ChangeRows{s.partition, record.generation, std::move(piece)});
-  }
-  out.push_back(store::PutPartition{s.partition, encode(record), s.table.logical_bytes()});
+  s.append_checkpoint(s.checkpoint->encoder.take_pieces(), batch);
   s.checkpoint.reset();
   return true;
+}
+
+void Machine::abandon_checkpoint(store::Batch& batch) const {
+  state_->append_checkpoint({}, batch);
+}
+
+void Machine::State::append_checkpoint(std::vector<store::RowChanges> pieces,
+                                       store::Batch& batch) const {
+  CHECK(checkpoint.has_value());
+  const auto& record = checkpoint->record;
+  auto& out = batch.operations;
+  if (checkpoint->dropped) {
+    out.push_back(*checkpoint->dropped);
+  }
+  for (auto& piece : pieces) {
+    out.push_back(store::ChangeRows{partition, record.generation, std::move(piece)});
+  }
+  out.push_back(store::PutPartition{partition, encode(record), table.logical_bytes()});
 }
 
 void Machine::take_dirty(ByteView config, store::Batch& batch, bool with_digest) {

@@ -224,6 +224,9 @@ class Machine {
   // `with_digest`: the partition record gets state_digest(), which needs cluster version 18.
   void begin_checkpoint(ByteView config, bool with_digest = false);
   bool continue_checkpoint(std::int64_t budget_ns, store::Batch& batch);
+  // Instead of the rest of it, appends only its drop and its partition record. The state must be
+  // replaced before another checkpoint begins.
+  void abandon_checkpoint(store::Batch& batch) const;
   // A whole checkpoint at once.
   void take_dirty(ByteView config, store::Batch& batch, bool with_digest = false);
   bool has_stored_digest() const;  // in the last checkpoint that it began or loaded
@@ -233,7 +236,6 @@ class Machine {
   Rewriter* rewriter();  // null: none is in progress
   // After Rewriter::copy(): the next checkpoint completes that generation, and drops the old one.
   void finish_rewrite(Generation copy);
-  // After Rewriter::undo().
   void cancel_rewrite();
 
   // Partition record: what a snapshot or a restart must know besides the rows.

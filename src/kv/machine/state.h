@@ -33,7 +33,9 @@ struct Machine::State {
   struct Checkpoint {
     Checkpoint(Table& table, std::optional<store::DropGeneration> dropped_before,
                Record state_record)
-        : encoder(table), dropped(dropped_before), record(std::move(state_record)) {}
+        : encoder(table, dropped_before && dropped_before->replaced_by),
+          dropped(dropped_before),
+          record(std::move(state_record)) {}
 
     CheckpointEncoder encoder;
     std::optional<store::DropGeneration> dropped;
@@ -50,6 +52,7 @@ struct Machine::State {
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush(const Command& command, Version version);
   void leave_generation(Generation next);
+  void append_checkpoint(std::vector<store::RowChanges> pieces, store::Batch& batch) const;
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
   // Runs the command inside a KV.ONCE, and returns its recorded reply.
   using RunInner = std::function<Bytes(const Command&)>;

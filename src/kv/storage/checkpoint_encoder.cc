@@ -15,17 +15,20 @@ namespace {
 constexpr std::size_t kCheckpointPieceBytes = std::size_t{512} << 10;
 constexpr std::size_t kMaxChangeHead = 64;
 constexpr std::int64_t kEncodeRecordNs = 200;
+constexpr std::int64_t kOmitRecordNs = 40;
 constexpr std::size_t kPrefetchDistance = 8;
 
 }  // namespace
 
-CheckpointEncoder::CheckpointEncoder(Table& table)
-    : table_(table), first_piece_bytes_(std::min(table.dirty_bytes(), kCheckpointPieceBytes)) {
+CheckpointEncoder::CheckpointEncoder(Table& table, bool completes_copy)
+    : table_(table),
+      completes_copy_(completes_copy || KVORUM_MUTANT(kRewriteNotUndone)),
+      first_piece_bytes_(std::min(table.dirty_bytes(), kCheckpointPieceBytes)) {
   CHECK(table.encoder_ == nullptr && table.rewriter_ == nullptr && table.undo_ == nullptr);
   table.release_detached(table.detached_.size());
   deleted_.swap(table.gone_);
   positions_.swap(table.dirty_);
-  table.dirty_row_bytes_ = 0;
+  table.dirty_row_bytes_ = table.copied_bytes_ = 0;
   table.parity_ = !table.parity_;
   table.laps_ = 0;
   table.encoder_ = this;
@@ -69,6 +72,11 @@ store::RowChanges& CheckpointEncoder::piece_for(std::size_t bytes) {
 }
 
 void CheckpointEncoder::encode_row(Row& row, Slot slot) {
+  if (completes_copy_ && row.copied()) {
+    spent_ns_ += kOmitRecordNs;
+    row.set_dirty(false);
+    return;
+  }
   const auto slot_key = stored_slot_key(slot);
   if (row.gone()) {
     piece_for(row.bytes()).erase(Bytes(slot_key).append(row.key()));

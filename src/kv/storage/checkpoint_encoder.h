@@ -16,7 +16,8 @@ namespace kvorum::kv {
 class CheckpointEncoder {
  public:
   // Only between two log entries. Records that change from now on belong to the next checkpoint.
-  explicit CheckpointEncoder(Table& table);
+  // One that completes the copy of a rewrite omits the records that the copy has.
+  CheckpointEncoder(Table& table, bool completes_copy);
   ~CheckpointEncoder() { table_.encoder_ = nullptr; }
   CheckpointEncoder(const CheckpointEncoder&) = delete;
   CheckpointEncoder& operator=(const CheckpointEncoder&) = delete;
@@ -46,6 +47,7 @@ class CheckpointEncoder {
   void delete_next_chunk();
 
   Table& table_;
+  bool completes_copy_;
   std::deque<std::uint64_t> positions_;  // of the pending records
   std::deque<ChunkChange> chunks_;
   Table::ChunkLists deleted_;

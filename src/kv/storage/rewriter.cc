@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <span>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -45,13 +46,15 @@ void Rewriter::charge(std::size_t bytes) {
 }
 
 bool Rewriter::copy(std::int64_t budget_ns, store::RowChanges& out) {
-  CHECK(table_.cold() == 0 && !positions_to_undo_);
+  CHECK_EQ(table_.cold(), 0U);
   for (spent_ns_ = 0;
        slot_ < kSlotCount && spent_ns_ <= budget_ns && out.bytes() < kMaxCopiedBytes;) {
     if (!chunks_.empty()) {
       copy_chunk(out);
     } else if (!collections_.empty()) {
       begin_collection();
+    } else if (!later_keys_.empty()) {
+      continue_slot(out);
     } else {
       copy_slot(out);
     }
@@ -108,8 +111,7 @@ void Rewriter::copy_slot(store::RowChanges& out) {
     for (auto position = std::uint64_t{slot_} << 48; position < end;) {
       table_.rows_.next_buckets(position, end, kCopiedBuckets, rows_);
     }
-    std::erase_if(rows_,
-                  [&](const Row* row) { return row->gone() || is_copied(slot, row->key()); });
+    std::erase_if(rows_, [](const Row* row) { return row->gone(); });
     std::ranges::sort(rows_, {}, &Row::key);
   }
   const auto slot_key = rows_.empty() ? Bytes() : stored_slot_key(slot);
@@ -120,12 +122,34 @@ void Rewriter::copy_slot(store::RowChanges& out) {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the table is not const
     copy_row(const_cast<Row&>(**next), slot_key, out);
     if (out.bytes() >= kMaxCopiedBytes) {
-      last_key_ = Bytes((*next)->key());
-      return;
+      last_key_ = (*next)->key();
+      for (const auto* const row : std::span(next + 1, rows_.end())) {
+        charge(row->key().size());
+        later_keys_.emplace_hint(later_keys_.end(), row->key());
+      }
+      break;
     }
   }
-  last_key_.reset();
-  ++slot_;
+  slot_ += later_keys_.empty() ? 1 : 0;
+}
+
+void Rewriter::continue_slot(store::RowChanges& out) {
+  last_key_ = std::move(later_keys_.extract(later_keys_.begin()).value());
+  const KeyRef ref(last_key_);
+  charge(0);
+  if (auto* const link = table_.rows_.find(ref); link != nullptr && !(*link)->gone()) {
+    copy_row(**link, stored_slot_key(ref.slot), out);
+  }
+  slot_ += later_keys_.empty() ? 1 : 0;
+}
+
+void Rewriter::on_changed(const KeyRef& ref, std::uint64_t amount) {
+  const bool is_partly_copied = ref.slot.value() == slot_ && !later_keys_.empty();
+  if (is_partly_copied && ref.key > last_key_) {
+    later_keys_.emplace(ref.key);
+  } else if (is_partly_copied || ref.slot.value() < slot_) {
+    digest_ += amount;
+  }
 }
 
 void Rewriter::copy_row(Row& row, ByteView slot_key, store::RowChanges& out) {
@@ -134,34 +158,10 @@ void Rewriter::copy_row(Row& row, ByteView slot_key, store::RowChanges& out) {
   digest_ += table_.fingerprint(checksum(row.key()), row, large);
   if (large == nullptr) {
     out.put({slot_key, row.key()}, {stored_head(row, table_.deadline(row)), row.value()});
-    if (row.dirty()) {
-      table_.set_clean(row);
-    }
+    table_.set_copied(row);
   } else if (!row.dirty()) {
     table_.set_dirty(row, Rows::position(KeyRef(row.key())));
   }
-}
-
-// Each record that was dirty before it was copied still has its position in the table's list.
-bool Rewriter::undo(std::int64_t budget_ns) {
-  auto& left = positions_to_undo_;
-  if (!left) {
-    left = KVORUM_MUTANT(kRewriteNotUndone) ? 0 : table_.dirty_.size();
-    chunks_.clear();
-  }
-  const auto is_clean = [](const Row& row) { return !row.dirty(); };
-  for (spent_ns_ = 0; *left > 0 && spent_ns_ <= budget_ns;) {
-    const auto position = table_.dirty_[--*left];
-    if (Rows::slot_at(position).value() > slot_) {
-      spent_ns_ += work::kCompareNs;
-      continue;
-    }
-    charge(0);
-    while (auto* const link = table_.rows_.find_at(position, is_clean)) {
-      table_.set_dirty(**link, position);
-    }
-  }
-  return *left == 0;
 }
 
 }  // namespace kvorum::kv

@@ -7,6 +7,7 @@
 
 #include "base/prng.h"
 #include "kv/machine/test_log.h"
+#include "kv/storage/stored_row.h"
 
 namespace kvorum::kv::rewriter_test {
 namespace {
@@ -99,9 +100,6 @@ TEST_F(Copies, AfterOneIsAbandonedTheOldGenerationGetsAllChanges) {
     for (int slice = 0; slice < slices && !copy_slice(); ++slice) {
       change(slice % 2);
     }
-    while (!machine_.rewriter()->undo(0)) {
-      change(static_cast<int>(random_.below(2)));
-    }
     machine_.cancel_rewrite();
     expect_checkpoint_is_whole();
   }
@@ -113,7 +111,36 @@ TEST_F(Copies, TheCheckpointOmitsWhatWasCopied) {
   }
   for (begin(); !copy_slice();) {
   }
-  EXPECT_EQ(machine_.dirty_bytes(), 0U);
+  EXPECT_EQ(machine_.table().copied_bytes(), machine_.dirty_bytes());
+  set("key7", "another value");
+  machine_.finish_rewrite(copy_);
+  store::Batch batch;
+  machine_.take_dirty({}, batch);
+  std::vector<Bytes> keys;
+  const auto note = [&keys](ByteView key, ByteView /*value*/ = {}) {
+    if (Machine::is_client_key(key)) {
+      keys.emplace_back(key.substr(kRowKeyHead));
+    }
+  };
+  for (const auto& operation : batch.operations) {
+    if (const auto* const rows = std::get_if<store::ChangeRows>(&operation)) {
+      rows->changes.each(note, note);
+    }
+  }
+  EXPECT_EQ(keys, std::vector<Bytes>{"key7"});
+}
+
+TEST_F(Copies, AnAbandonedCheckpointHasTheDropButNoRecords) {
+  change(100);
+  for (begin(); !copy_slice();) {
+  }
+  change(100);
+  machine_.finish_rewrite(copy_);
+  machine_.begin_checkpoint({});
+  store::Batch batch;
+  machine_.abandon_checkpoint(batch);
+  ASSERT_EQ(batch.operations.size(), 2U);
+  EXPECT_EQ(std::get<store::DropGeneration>(batch.operations.front()).replaced_by, copy_);
 }
 
 TEST_F(Copies, ASlotWithLongValuesTakesSeveralSlices) {
@@ -125,6 +152,8 @@ TEST_F(Copies, ASlotWithLongValuesTakesSeveralSlices) {
   for (int slice = 0; !copy_slice(); ++slice) {
     set(fmt::format("{{tag}}{}", slice), "short");
     set("{tag}9", std::to_string(slice));
+    set(fmt::format("{{tag}}8-{}", slice), "new");
+    log_.apply(Spec{Op::kDel, {"{tag}7"}});
   }
   EXPECT_LT(largest_slice_, 4 * value.size());
   ASSERT_TRUE(machine_.rewriter()->is_intact());

@@ -81,9 +81,9 @@ class Row {
   std::size_t value_size() const { return value_bits_ & kSizeMask; }
   std::uint64_t value_sum() const;  // checksum of the value, cold or not
   char* value_data() { return const_cast<char*>(key_data()) + key_size(); }
-  Version version() const { return Version{version_.packed & ~kParity}; }
+  Version version() const { return Version{version_.packed & ~kVersionFlags}; }
   void set_version(Version version) {
-    version_.packed = (version.packed & ~kParity) | (version_.packed & kParity);
+    version_.packed = (version.packed & ~kVersionFlags) | (version_.packed & kVersionFlags);
   }
 
   // Changed since it was last handed to the disk.
@@ -92,6 +92,9 @@ class Row {
   // Of a dirty row: alternates from one checkpoint to the next, and says which one takes the row.
   bool parity() const { return (version_.packed & kParity) != 0; }
   void set_parity(bool odd) { version_.packed = version().packed | (odd ? kParity : 0); }
+  // Of a dirty row: a rewrite has copied it since its last change. set_parity() resets this.
+  bool copied() const { return (version_.packed & kCopied) != 0; }
+  void set_copied(bool on) { version_.packed = (version_.packed & ~kCopied) | (on ? kCopied : 0); }
   // Deleted, but the disk does not know yet: no reader sees it.
   bool gone() const { return (key_bits_ & kGone) != 0; }
   void set_gone(bool on) { set_bit(kGone, on); }
@@ -142,7 +145,9 @@ class Row {
 
  private:
   friend class Rows;
-  static constexpr std::uint64_t kParity = std::uint64_t{1} << 63;  // no log index gets that high
+  static constexpr std::uint64_t kParity = std::uint64_t{1} << 63;
+  static constexpr std::uint64_t kCopied = std::uint64_t{1} << 62;
+  static constexpr std::uint64_t kVersionFlags = kParity | kCopied;  // no version gets that high
   static constexpr std::uint32_t kDirty = 1;
   static constexpr std::uint32_t kGone = 2;
   static constexpr std::uint32_t kTimed = 4;

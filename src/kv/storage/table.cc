@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "base/work_containers.h"
 #include "kv/storage/checkpoint_encoder.h"
 #include "kv/storage/rewriter.h"
@@ -370,7 +371,7 @@ Rows Table::drop(bool lists_keys) {
   lists_ = sorted_sets_and_streams_ = 0;
   popped_at_ = {};
   dirty_.clear();
-  dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
+  dirty_row_bytes_ = dirty_chunk_bytes_ = copied_bytes_ = 0;
   long_keys_.reset();
   longest_value_ = 0;
   had_sparse_string_ = false;
@@ -453,6 +454,10 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
   }
   if (row.dirty()) {
     dirty_row_bytes_ += row.bytes() - bytes_before;  // wraps around where the row shrank
+    if (row.copied() && !KVORUM_MUTANT(kRewriteMissesChange)) [[unlikely]] {
+      row.set_copied(false);
+      copied_bytes_ -= bytes_before + kDirtyOverhead;
+    }
     return;
   }
   set_dirty(row, Rows::position(ref));
@@ -465,9 +470,11 @@ void Table::set_dirty(Row& row, std::uint64_t position) {
   dirty_row_bytes_ += row.bytes() + kDirtyOverhead;
 }
 
-void Table::set_clean(Row& row) {
-  row.set_dirty(false);
-  dirty_row_bytes_ -= row.bytes() + kDirtyOverhead;
+void Table::set_copied(Row& row) {
+  if (row.dirty() && !row.copied()) {
+    row.set_copied(true);
+    copied_bytes_ += row.bytes() + kDirtyOverhead;
+  }
 }
 
 void Table::add_to_rewriter(const KeyRef& ref, std::uint64_t amount) {

@@ -228,6 +228,7 @@ class Table {
   // Of what has changed and is not yet encoded for a checkpoint, roughly.
   std::size_t dirty_bytes() const { return dirty_row_bytes_ + dirty_chunk_bytes_; }
   std::size_t dirty_chunk_bytes() const { return dirty_chunk_bytes_; }  // of them
+  std::size_t copied_bytes() const { return copied_bytes_; }            // of them, by a rewrite
 
  private:
   friend Undo;
@@ -272,7 +273,7 @@ class Table {
   void add_to_rewriter(const KeyRef& ref, std::uint64_t amount);
   void mark(const KeyRef& ref, Row& row, std::size_t bytes_before);
   void set_dirty(Row& row, std::uint64_t position);
-  void set_clean(Row& row);  // its position stays in dirty_
+  void set_copied(Row& row);
   void chill(Rows::Link link);
   Rows::Link reshape(Rows::Link link, std::size_t value_size, Room room, std::size_t keep);
   Large* find_large(const Row& row);
@@ -303,6 +304,7 @@ class Table {
   bool parity_ = false;              // of those rows
   std::size_t dirty_row_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;
+  std::size_t copied_bytes_ = 0;
   CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress
   Rewriter* rewriter_ = nullptr;
   std::bitset<4096> long_keys_;    // by hash; a bit stays set until drop()

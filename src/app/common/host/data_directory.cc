@@ -75,6 +75,9 @@ store::RocksOptions store_options(const std::string& path, const ClusterConfig& 
   options.memtables = plan.memtables;
   options.deferred_tables =
       std::min(plan.deferred_tables, static_cast<int>(store::file_quota().tables / 4));
+  if (const auto budget = config.memory_budget_bytes.value_or(0); budget != 0) {
+    options.lookup_data_bytes = budget / 2;
+  }
   if (config.key_memory_limit != 0) {  // it follows the node's share, whatever the budget
     options.lookup_cache_bytes =
         std::min<std::size_t>(options.lookup_cache_bytes, config.key_memory_limit / 4);

@@ -18,8 +18,15 @@ namespace {
 constexpr Duration kFirstMarkerPause = 250ms;  // doubles with each attempt
 constexpr Duration kAttemptInterval = 1s;
 constexpr Duration kCutTimeout = 20s;
-constexpr Duration kMaxCheckpointWait = 1500ms;
+constexpr Duration kMinCheckpointWait = 1500ms;
 constexpr Duration kCheckpointPoll = 10ms;
+
+// Under heavy writes, a checkpoint can be as large as its partition, up to a limit
+// (checkpointer.cc).
+Duration time_to_checkpoint(std::uint64_t bytes) {
+  constexpr std::uint64_t kBytesPerMs = 25'000;
+  return std::min<Duration>(static_cast<std::int64_t>(bytes / kBytesPerMs) * 1ms, 80s);
+}
 
 // The other nodes measure the pause with their own clocks, which may run faster.
 Duration safe_part(Duration pause) { return pause / 5 * 4; }
@@ -75,14 +82,21 @@ Instant BackupCut::next_deadline() const {
 
 // No partition waits for the backup while the checkpoints are written.
 Duration BackupCut::timeout() const {
-  return capture_->awaits_markers() ? Capture::kTimeout : kCutTimeout;
+  if (capture_->awaits_markers()) {
+    return Capture::kTimeout;
+  }
+  return kCutTimeout + (deps_.disk.is_low() ? 0s : time_to_checkpoint(bytes_));
 }
 
 // A partition with a checkpoint in progress would have to wait at its marker until that is written.
 bool BackupCut::should_wait_for_checkpoints() const {
-  return deps_.runtime.now().mono < deadline_ - kCutTimeout + kMaxCheckpointWait &&
-         std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
-                     [](const auto& one) { return one.second->checkpointer().is_writing(); });
+  const auto waited = deps_.runtime.now().mono - (deadline_ - kCutTimeout);
+  return std::ranges::any_of(deps_.partitions, [waited](const auto& one) {
+    const auto& partition = *one.second;
+    return partition.checkpointer().has_writer() &&
+           waited < std::min(kMinCheckpointWait + time_to_checkpoint(partition.logical_bytes()),
+                             kCutTimeout / 2);
+  });
 }
 
 // A marker travels to its leader, from there to a majority, and back: the safe part of the pause
@@ -134,6 +148,7 @@ void BackupCut::begin_attempt() {
 
 std::optional<std::vector<Partition*>> BackupCut::choose_sources() {
   std::vector<Partition*> replicas;
+  bytes_ = 0;
   for (const auto id : ids_) {
     auto* const replica = deps_.partitions.find(id);
     auto leader = deps_.groups.leadership(id).leader;
@@ -150,6 +165,8 @@ std::optional<std::vector<Partition*>> BackupCut::choose_sources() {
       fail_attempt(fmt::format("partition {} has no leader", id.value()));
       return std::nullopt;
     }
+    const auto* const report = deps_.groups.find(id);
+    bytes_ += is_local ? replica->logical_bytes() : report != nullptr ? report->bytes : 0;
     is_local ? replicas.push_back(replica) : sources_[leader].push_back(id);
   }
   return replicas;

@@ -78,6 +78,7 @@ class BackupCut {
   bool committed_ = false;
   KeyspaceTable keyspaces_;
   std::vector<PartitionId> ids_;
+  std::uint64_t bytes_ = 0;  // of their data
   std::unique_ptr<Capture> capture_;
   std::map<NodeId, std::vector<PartitionId>> sources_;  // of the partitions that are not here
   std::size_t remote_ = 0;                              // how many of those are not captured yet

@@ -390,7 +390,8 @@ void Partition::fetch(Output& out) {
 }
 
 bool Partition::evict(std::size_t rows) {
-  const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
+  const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly) ||
+                       (KVORUM_MUTANT(kRewriteOfColdValues) && checkpointer_.writer() == nullptr);
   // The entry may have to wait for the next iteration, and would then miss its values again.
   const bool is_awaited =
       cold_.blocks_apply() || (cold_.has_fetched_for_entry() && !integrity_.quarantined());
@@ -558,10 +559,12 @@ void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
   if (integrity_.drain(raft(), *state_.machine, out, batch, now.mono)) {
     checkpointer_.hurry(now.mono);
   }
-  if (auto* const writer = checkpointer_.writer(); writer != nullptr && integrity_.quarantined()) {
-    log_.add_checkpoint(writer->flush(batch));  // it must not overwrite the repair
+  auto* const writer = checkpointer_.writer();
+  if (writer != nullptr && integrity_.quarantined()) {
+    writer->hurry();
   }
-  if (integrity_.repair(*state_.machine, applier_.backlog(), out, batch, now.mono)) {
+  if (integrity_.repair(*state_.machine, writer != nullptr, applier_.backlog(), out, batch,
+                        now.mono)) {
     log_.add_repair();
   }
 }

@@ -60,7 +60,11 @@ struct CheckpointerTest : RuntimeFixture {
     if (was_writing || !checkpointer.is_writing()) {
       return false;
     }
-    checkpointer.writer()->flush(batch);
+    Output out;
+    while (checkpointer.writer()->is_slice_due(Instant::max() - 1s)) {
+      checkpointer.writer()->encode_slice(now().mono);
+    }
+    checkpointer.writer()->drain(batch, out);
     return true;
   }
 
@@ -90,6 +94,23 @@ TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
   EXPECT_FALSE(checkpointer.retention().compact(checkpointer.durable_applied(), batch));
   EXPECT_EQ(checkpointer.on_written(), Index(1));
   EXPECT_TRUE(checkpointer.retention().compact(checkpointer.durable_applied(), batch));
+}
+
+TEST_F(CheckpointerTest, AnInterruptedSnapshotEndsWhenTheLogOvertakesIt) {
+  SnapshotReceiver receiver(runtime, state);
+  kv::Machine::Record record{};
+  record.generation = Generation(1);
+  record.applied = Index(2);
+  raft::Config config;
+  config.voters = {NodeId(1)};
+  record.config = raft::encode(config);
+  raft::SnapshotWrite chunk{};
+  chunk.meta.index = record.applied;
+  put_bytes(chunk.data, kv::Machine::encode(record));
+  ASSERT_TRUE(receiver.verify(chunk));
+  EXPECT_TRUE(receiver.is_receiving());
+  write();
+  EXPECT_FALSE(receiver.is_receiving());
 }
 
 TEST_F(CheckpointerTest, SmallBudgetStartsCheckpointsEarlier) {

@@ -1,6 +1,7 @@
 // Partitions that are rewritten from memory, and what interrupts that.
 #include <gtest/gtest.h>
 
+#include "base/test_mutant.h"
 #include "kv/machine/test_log.h"
 #include "node/replication/ordered/checkpoint/checkpointer.h"
 #include "node/tests/test_cluster.h"
@@ -23,6 +24,7 @@ class Rewrites : public testing::Test {
   explicit Rewrites(std::size_t memory_budget = 0, std::size_t rewrite_bytes = 20'000)
       : cluster_(3, 1, [=](Options& options) {
           options.checkpoint_interval = kInterval;
+          options.faults = true;
           options.ingest_bytes = 1;
           options.rewrite_bytes = rewrite_bytes;
           options.log_keep_bytes = 1;
@@ -116,6 +118,27 @@ TEST_F(Rewrites, ARequestedCheckpointAbandonsOne) {
   EXPECT_EQ(cluster_.ask(id_, "SAVE"), "OK");
   expect_abandoned();
   EXPECT_EQ(kv::reload(*node().store, {}).digest(), machine().digest());
+}
+
+TEST_F(Rewrites, ABackupDoesNotWaitForOne) {
+  begin_rewrite();
+  cluster_.send(id_, cluster_.connect(id_), {"KV.BACKUP", "START"});
+  // Its checkpoint has begun, and so the partition goes on, before ten more keys could be copied.
+  EXPECT_TRUE(cluster_.run_until([&] { return machine().dirty_bytes() == 0; }, 10ms));
+  expect_abandoned();
+  expect_all_stored();
+}
+
+TEST_F(Rewrites, ARepairWaitsForTheCheckpointAfterAnAbandonedOne) {
+  const auto has_logged = [this](ByteView text) { return node().notes.find(text) != Bytes::npos; };
+  begin_rewrite();
+  node().ingests_held = true;
+  ASSERT_EQ(cluster_.ask(id_, "KV.FAULT CORRUPT 1 key7"), "OK");
+  ASSERT_TRUE(cluster_.run_until([&] { return has_logged("it is quarantined"); }));
+  EXPECT_FALSE(cluster_.run_until([&] { return has_logged("copied the checkpoint"); }));
+  node().ingests_held = false;
+  ASSERT_TRUE(cluster_.run_until([&] { return has_logged("replica is repaired"); }));
+  expect_all_stored();
 }
 
 TEST_F(Rewrites, AFlushAbandonsOne) {

@@ -151,7 +151,7 @@ CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch) {
     return Added::kNothing;
   }
   if (state_.id == kMetaPartition || size < runtime_.options().ingest_bytes) {
-    return flush(batch);
+    return complete(batch, true);
   }
   through_log_ = disk_.is_low();
   if (!through_log_) {
@@ -168,21 +168,18 @@ void CheckpointWriter::retry_later() {
   timer_.set(runtime_.now().mono + kCheckpointRetry);
 }
 
-CheckpointWriter::Added CheckpointWriter::flush(store::Batch& batch) {
-  return complete(batch, true);
-}
-
 CheckpointWriter::Added CheckpointWriter::abandon(store::Batch& batch) {
-  return complete(batch, false);
-}
-
-CheckpointWriter::Added CheckpointWriter::complete(store::Batch& batch, bool with_records) {
   if (step_ == Step::kWriting) {
     return Added::kNothing;
   }
   if (step_ == Step::kEncoding) {
-    encode(INT64_MAX);
+    state_.machine->abandon_checkpoint(checkpoint_->batch);
+    include_earlier(std::exchange(unwritten_, {}), checkpoint_->batch);
   }
+  return complete(batch, false);
+}
+
+CheckpointWriter::Added CheckpointWriter::complete(store::Batch& batch, bool with_records) {
   timer_.cancel();
   checkpoint_->withdrawn = true;
   for (auto& operation : checkpoint_->batch.operations) {

@@ -37,10 +37,8 @@ class CheckpointWriter {
   // On a fiber it may be suspended; the state must not change meanwhile.
   void encode_slice(Instant now);
   Added drain(store::Batch& batch, Output& out);
-  // Completes it in this batch, so that it cannot overwrite what follows there. No slice may be
-  // suspended.
-  Added flush(store::Batch& batch);
-  // The same without its records, if the batch goes on to replace the partition's whole state.
+  // Ends it in this batch, without its records, so that it cannot overwrite what follows there. The
+  // batch must go on to replace the partition's whole state. No slice may be suspended.
   Added abandon(store::Batch& batch);
 
   // It found no disk space, and is about to try again. A newer one may be smaller.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "kv/storage/rewriter.h"
 #include "model/cluster/meta.h"
 
@@ -22,6 +23,8 @@ constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
 
 // Checkpoints are skipped only while one interval logs so many times Options::rewrite_bytes.
 constexpr std::size_t kBusyLogFactor = 2;
+// So many changes end that. It limits the checkpoint that follows an abandoned rewrite.
+constexpr std::uint64_t kMaxSkippedBytes = std::uint64_t{1} << 30;
 constexpr std::size_t kStoredKeyOverhead = 12;
 constexpr std::int64_t kPercentSteps = 1024;
 
@@ -106,7 +109,8 @@ bool Checkpointer::has_much_to_write() const {
 // An abandoned rewrite is followed by one large checkpoint, so that must fit in memory too.
 bool Checkpointer::has_room_to_rewrite() const {
   const auto budget = runtime_.options().memory_budget;
-  return !disk_.is_low() && (budget == 0 || memory_.used() <= budget / 2);
+  return !disk_.is_low() &&
+         (budget == 0 || memory_.used() <= budget / 2 || KVORUM_MUTANT(kRewriteOfColdValues));
 }
 
 void Checkpointer::allow_rewrites(bool on) {
@@ -119,10 +123,11 @@ void Checkpointer::allow_rewrites(bool on) {
 
 bool Checkpointer::can_rewrite() {
   const auto& machine = *state_.machine;
+  const auto bytes = machine.table().logical_bytes();
   // The switch writes all changed chunks, so a rewrite saves nothing on them.
   if (!allows_rewrites_ || needs_checkpoint_ || has_tried_rewrite_ ||
-      machine.table().logical_bytes() < runtime_.options().rewrite_bytes || machine.cold() > 0 ||
-      machine.stored_generation() != machine.generation() ||
+      bytes < runtime_.options().rewrite_bytes || bytes > kRewriteGain * kMaxSkippedBytes ||
+      machine.cold() > 0 || machine.stored_generation() != machine.generation() ||
       2 * machine.dirty_chunk_bytes() > machine.dirty_bytes() || !has_room_to_rewrite() ||
       !disk_.can_spare(2 * memory_.used())) {
     return false;
@@ -153,7 +158,8 @@ bool Checkpointer::prefers_rewrite(Now now) {
       staggered(Duration(kPercentSteps), runtime_.self(), state_.id).count() * 50 / kPercentSteps;
   const auto limit = memory_.plan().replay_bytes;
   const bool is_log_full = log >= data / 100 * static_cast<std::uint64_t>(percent) ||
-                           replay_.should_shrink(limit - limit / 4);
+                           replay_.should_shrink(limit - limit / 4) ||
+                           table.dirty_bytes() >= kMaxSkippedBytes;
   const auto step = next_rewrite_step({.data = data,
                                        .changed = table.dirty_bytes(),
                                        .log = log,
@@ -163,7 +169,7 @@ bool Checkpointer::prefers_rewrite(Now now) {
   }
   if (!rewrite_.may_begin()) {
     timer_.set(timer_.is_due(now.mono) ? now.mono + kPostponement : timer_.at());
-    return !replay_.should_shrink(limit);
+    return !replay_.should_shrink(limit) && table.dirty_bytes() < kMaxSkippedBytes;
   }
   has_tried_rewrite_ = true;
   if (kv::Rewriter::can_sort(table)) {  // a slot may have grown while checkpoints were skipped
@@ -179,7 +185,7 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
     if (allowed && rewrite_.is_complete()) {
       rewrite_.finish();
       timer_.set(now.mono + runtime_.options().checkpoint_interval);
-      writing_.set(machine.dirty_bytes());
+      writing_.set(machine.dirty_bytes() - machine.table().copied_bytes());
       begin({}, now);
     }
     return;

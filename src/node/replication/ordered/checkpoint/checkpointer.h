@@ -46,13 +46,16 @@ struct DueRewrite {
 };
 enum class RewriteStep : std::uint8_t { kWait, kRewrite, kCheckpoint };
 
-// A checkpoint saves little if it is nearly as large as the log that it replaces. A changed record
-// costs a checkpoint and its compactions about four times what any record costs a rewrite.
+// A changed record costs a checkpoint and its compactions about so many times what any record costs
+// a rewrite.
+inline constexpr std::uint64_t kRewriteGain = 4;
+
+// A checkpoint saves little if it is nearly as large as the log that it replaces.
 constexpr RewriteStep next_rewrite_step(DueRewrite due) {
   if (due.may_wait && 2 * due.changed >= due.log) {
     return RewriteStep::kWait;
   }
-  return 4 * due.changed >= due.data ? RewriteStep::kRewrite : RewriteStep::kCheckpoint;
+  return kRewriteGain * due.changed >= due.data ? RewriteStep::kRewrite : RewriteStep::kCheckpoint;
 }
 
 class Checkpointer {
@@ -99,6 +102,7 @@ class Checkpointer {
   void on_state_replaced();
   LogRetention& retention() { return retention_; }
 
+  bool has_writer() const { return writer_.has_value(); }
   bool is_writing() const { return writer_ || rewrite_.is_active(); }
   // The index of the newest checkpoint, even if that is still in progress.
   Index newest() const { return writer_ ? writer_->index() : durable_applied_; }

@@ -26,7 +26,7 @@ Generation generation_of_rewrite(Generation current) {
 
 void Rewrite::open(const store::Store& store) {
   copy_ = generation_of_rewrite(state_.machine->generation());
-  has_staged_ = store.rows(state_.id, copy_)->valid();
+  has_staged_ = store.rows(state_.id, copy_)->valid() && !KVORUM_MUTANT(kRewriteLeftAtStart);
 }
 
 void Rewrite::begin(Instant now) {
@@ -40,7 +40,7 @@ void Rewrite::begin(Instant now) {
 
 void Rewrite::abandon() {
   if (step_ == Step::kCopying || step_ == Step::kCopied) {
-    step_ = Step::kUndoing;
+    step_ = Step::kAbandoned;
     timer_.set(runtime_.now().mono);
   }
 }
@@ -54,7 +54,7 @@ void Rewrite::end() {
 void Rewrite::on_state_replaced() { end(); }
 
 bool Rewrite::is_slice_due(Instant now) const {
-  return timer_.is_due(now) && (step_ == Step::kUndoing ||
+  return timer_.is_due(now) && (step_ == Step::kAbandoned ||
                                 (step_ == Step::kCopying &&
                                  unwritten_slices_ < kMaxUnwrittenSlices && slice_.count() == 0));
 }
@@ -62,15 +62,12 @@ bool Rewrite::is_slice_due(Instant now) const {
 void Rewrite::run_slice(bool is_urgent, Instant now) {
   auto* const rewriter = state_.machine->rewriter();
   const auto slice_ns = runtime_.options().work_slice.count();
-  if (rewriter == nullptr || (step_ == Step::kUndoing && rewriter->undo(slice_ns / 2))) {
+  if (rewriter == nullptr || step_ == Step::kAbandoned) {
     state_.machine->cancel_rewrite();
     end();
     return timer_.set(now);  // for the checkpoint that is waiting
   }
   timer_.set(now + kRewritePeriod);
-  if (step_ != Step::kCopying) {
-    return;
-  }
   store::RowChanges slice;
   const bool is_done =
       rewriter->copy(slice_ns / kRewriteSlicePart * (is_urgent ? kUrgentRewriteFactor : 1), slice);
@@ -81,7 +78,7 @@ void Rewrite::run_slice(bool is_urgent, Instant now) {
 }
 
 bool Rewrite::drain(store::Batch& batch) {
-  if (step_ == Step::kIdle || step_ == Step::kUndoing) {
+  if (step_ == Step::kIdle || step_ == Step::kAbandoned) {
     if (std::exchange(has_staged_, false)) {
       batch.operations.emplace_back(store::DropGeneration{state_.id, copy_});
     }
@@ -104,7 +101,7 @@ bool Rewrite::is_complete() {
     return false;
   }
   const auto* const rewriter = state_.machine->rewriter();
-  if (rewriter != nullptr && rewriter->is_intact()) {
+  if (rewriter != nullptr && (rewriter->is_intact() || KVORUM_MUTANT(kRewriteUnchecked))) {
     return true;
   }
   if (rewriter != nullptr) {

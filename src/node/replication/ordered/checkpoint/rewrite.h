@@ -30,7 +30,7 @@ class Rewrite {
   bool may_begin() const { return turn_.total() == 0; }
   void begin(Instant now);
   bool is_active() const { return step_ != Step::kIdle; }
-  // It stays active until the state machine's changes are as without it.
+  // It stays active until its next slice, which is due at once.
   void abandon();
   // The state machine is another one now.
   void on_state_replaced();
@@ -48,7 +48,7 @@ class Rewrite {
   void finish();
 
  private:
-  enum class Step : std::uint8_t { kIdle, kCopying, kCopied, kUndoing };
+  enum class Step : std::uint8_t { kIdle, kCopying, kCopied, kAbandoned };
 
   void end();
 

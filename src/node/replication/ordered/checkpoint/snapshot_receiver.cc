@@ -18,6 +18,7 @@ bool SnapshotReceiver::verify(const raft::SnapshotWrite& write) {
   CHECK(!complete_, "a snapshot arrives before the previous one is installed");
   if (write.chunk == 0) {
     incoming_.emplace();
+    index_ = write.meta.index;
   }
   CHECK(incoming_.has_value(), "a snapshot begins with chunk 0");
   if (add(write)) {

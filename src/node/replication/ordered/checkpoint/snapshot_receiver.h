@@ -23,13 +23,14 @@ class SnapshotReceiver {
   bool verify(const raft::SnapshotWrite& write);
   // Adds a chunk that verify() has accepted to the batch.
   void on_chunk(const raft::SnapshotWrite& write, store::Batch& batch);
-  bool is_receiving() const { return incoming_.has_value(); }
+  // Raft takes no more chunks of a snapshot that the log has overtaken.
+  bool is_receiving() const { return incoming_ && state_.machine->applied() < index_; }
   // Whether the last chunk is on its way to the disk.
   bool is_installing() const { return installing_; }
   // Once it is there.
   CopiedCheckpoint take(Index index);
   // Of the snapshot that is arriving.
-  std::uint64_t received_bytes() const { return incoming_ ? incoming_->bytes() : 0; }
+  std::uint64_t received_bytes() const { return is_receiving() ? incoming_->bytes() : 0; }
 
  private:
   Result<void> add(const raft::SnapshotWrite& write);
@@ -37,6 +38,7 @@ class SnapshotReceiver {
   Runtime& runtime_;
   AppliedState& state_;
   std::optional<CheckpointCopy> incoming_;
+  Index index_;  // of that
   std::optional<CopiedCheckpoint> complete_;
   bool installing_ = false;
   Instant warn_at_;

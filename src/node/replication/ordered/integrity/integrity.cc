@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/cluster/meta.h"
 #include "node/base/output.h"
 
@@ -387,8 +388,9 @@ void Integrity::drop_chunks() {
   chunks_share_.set(0);
 }
 
-bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
-                       store::Batch& batch, Instant now) {
+bool Integrity::repair(const kv::Machine& machine, bool has_checkpoint,
+                       std::deque<Entry>& committed, Output& out, store::Batch& batch,
+                       Instant now) {
   if (tally_.chosen() && !switching_ && health() == ReplicaHealth::kQuarantined) {
     end_quarantine(committed, batch);
   }
@@ -408,7 +410,8 @@ bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed,
   if (const auto request = target_->next_request(now)) {
     out.queries.push_back(to_query(*request, deps_.runtime.self(), partition_));
   }
-  if (target_->is_ready()) {  // one atomic write switches the state and ends the quarantine
+  // One atomic write switches the state and ends the quarantine.
+  if (target_->is_ready() && (!has_checkpoint || KVORUM_MUTANT(kRepairBesideCheckpoint))) {
     note(LogLevel::kInfo,
          fmt::format("copied the checkpoint at index {} from node {}",
                      target_->record().applied.value(), target_->source().value()));

@@ -87,8 +87,9 @@ class Integrity {
   bool drain(const raft::Raft& raft, kv::Machine& machine, Output& out, store::Batch& batch,
              Instant now);
   // In quarantine, takes over `committed`. True: call on_repair_written() once `batch` is on disk.
-  bool repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
-              store::Batch& batch, Instant now);
+  // A checkpoint in progress would overwrite the repair, so the switch waits for it.
+  bool repair(const kv::Machine& machine, bool has_checkpoint, std::deque<Entry>& committed,
+              Output& out, store::Batch& batch, Instant now);
   void on_repair_written() { writing_ = false; }
 
  private:
