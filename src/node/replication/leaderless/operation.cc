@@ -208,8 +208,8 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   return {};
 }
 
-// The session's token lacks the open writes ahead of this one until they reply. No read reports the
-// loss of a write that still waits for another replica (unconfirmed.h), so it cannot be a cause.
+// The session's token lacks the open writes ahead of this one until they reply. A crash can lose an
+// open write, so it cannot be a cause: other nodes may have its effect by then.
 void LeaderlessOperation::begin_own_session_write(const Session& session, const Command& command,
                                                   Now now) {
   const auto& core = deps_.leaderless.core();
@@ -222,9 +222,7 @@ void LeaderlessOperation::begin_own_session_write(const Session& session, const 
   const auto before = core.last_counter(terms_.partition);
   const auto& keyspace = *deps_.keyspaces.of(session);
   id_ = deps_.leaderless.requests().begin(session.id, keyspace, command, own, seen_, now, {});
-  const bool needs_others = own.w > 1 || own.share != Share::kCount || keyspace.current_w() > 1;
-  may_be_followed_ =
-      core.last_counter(terms_.partition) != before && !(keyspace.causal && needs_others);
+  may_be_followed_ = !keyspace.causal && core.last_counter(terms_.partition) != before;
 }
 
 void LeaderlessOperation::raise_to_current_policies(const Session& session,

@@ -203,7 +203,7 @@ TEST_F(PipelineOrder, LeaderlessCommandsThatShareAKeyKeepTheirOrder) {
 }
 
 TEST_F(PipelineOrder, TheWritesOfASessionShareASyncAndKeepTheirOrder) {
-  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=causal durability=fsync"),
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=session durability=fsync"),
             "OK");
   cluster->run_for(2s);
   auto writer = at(1, "talk");
@@ -224,7 +224,10 @@ TEST_F(PipelineOrder, TheWritesOfASessionShareASyncAndKeepTheirOrder) {
   EXPECT_THAT(at(2, "talk").packet({"GET k0", "GET k1"}), ElementsAre(R"("50")", R"("41")"));
 }
 
-TEST_F(PipelineOrder, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
+class CausalPipeline : public PipelineOrder, public testing::WithParamInterface<std::string> {};
+INSTANTIATE_TEST_SUITE_P(, CausalPipeline, testing::Values("one", "quorum"));
+
+TEST_P(CausalPipeline, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
   ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=causal n=2 partitions=16"),
             "OK");
   cluster->run_for(2s);
@@ -240,8 +243,8 @@ TEST_F(PipelineOrder, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
   cluster->run_for(1s);
   delay(1, 2, 60s);
   cluster->node(1).disk_held = true;
-  writer.send("KV.AT quorum SET " + cause + " new");
-  writer.send("KV.AT quorum SET " + effect + " new");
+  writer.send(fmt::format("KV.AT {} SET {} new", GetParam(), cause));
+  writer.send(fmt::format("KV.AT {} SET {} new", GetParam(), effect));
   cluster->run_for(50ms);
   cluster->crash(1);
   cluster->delays.clear();
