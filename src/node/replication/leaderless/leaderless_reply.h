@@ -44,7 +44,8 @@ Live look(const dynamo::Row& row, WallMs now);
 
 // [[value, version, deadline ms or -1, "live" or "deleted"], ...]. `with_vector` appends the key's
 // version vector to each sibling, as an array with the highest version seen from each writer.
-void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector = false);
+void reply_siblings(const dynamo::Row& row, ClockOffset offset, ReplyWriter& reply,
+                    bool with_vector = false);
 
 // KV.DIGEST over those of the partitions that `core` holds.
 void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& partitions,
@@ -54,10 +55,10 @@ inline constexpr std::uint32_t kScannedPartitions = 16;  // by one SCAN, at most
 // has the partition's ordinal in its upper 16 bits and a range of its table below, so it is good at
 // any node that holds it.
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
-               WallMs now, ReplyWriter& reply);
+               WallMs now, ClockOffset offset, ReplyWriter& reply);
 // A read of a walk (walk.h). Or else nothing is replied: these keys' values are on the disk alone.
 std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
-                             PartitionId partition, Command command, WallMs now,
+                             PartitionId partition, Command command, WallMs now, ClockOffset offset,
                              ReplyWriter& reply);
 bool has_live_key(const dynamo::Table& table, ByteView key, WallMs now);
 // Which of the keyspace's partitions, from 0, the cursor of a SCAN names.

@@ -40,7 +40,8 @@ struct Found {
   std::uint64_t next = 0;   // the cursor; 0: at the end
 };
 
-void dump_range(const dynamo::Table& table, bool merges, dynamo::Range range, Found& found) {
+void dump_range(const dynamo::Table& table, bool merges, dynamo::Range range, ClockOffset offset,
+                Found& found) {
   kv::ReplyRecorder reply(found.rows);
   table.each(range, [&](const std::string& key, const dynamo::Row& row) {
     ++found.seen;
@@ -52,10 +53,10 @@ void dump_range(const dynamo::Table& table, bool merges, dynamo::Range range, Fo
     reply.array(2);
     reply.bulk(key);
     if (merges && !row.cold()) {
-      found.bytes += reply_merge_record(table, key, false, reply);
+      found.bytes += reply_merge_record(table, key, false, offset, reply);
       return true;
     }
-    reply_siblings(row, reply);
+    reply_siblings(row, offset, reply);
     for (const auto& sibling : row.siblings) {
       found.bytes += sibling.value.size();
     }
@@ -67,7 +68,7 @@ void dump_range(const dynamo::Table& table, bool merges, dynamo::Range range, Fo
 // It reads whole ranges of the table's last level, so that no key is returned twice or left out,
 // whatever comes and goes meanwhile.
 Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
-           std::uint32_t partitions, WallMs now) {
+           std::uint32_t partitions, WallMs now, ClockOffset offset) {
   constexpr std::size_t kBytes = std::size_t{1} << 20;
   constexpr std::uint64_t kRanges = dynamo::Table::kLastLevelRanges;
   const auto wanted =
@@ -111,7 +112,7 @@ Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& co
     number = table->next_occupied(number);
     if (number < kRanges) {
       const dynamo::Range range{dynamo::Table::kDepth, number++};
-      command.op == Op::kDump ? dump_range(*table, merges, range, found)
+      command.op == Op::kDump ? dump_range(*table, merges, range, offset, found)
                               : table->each_versions(range, matches, list);
     }
     if (number == kRanges) {
@@ -142,13 +143,14 @@ void reply_digest(const dynamo::Core& core, const std::vector<PartitionId>& part
   reply.bulk(fmt::format("{:016x}", sum));
 }
 
-void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector) {
+void reply_siblings(const dynamo::Row& row, ClockOffset offset, ReplyWriter& reply,
+                    bool with_vector) {
   reply.array(row.siblings.size());
   for (const auto& sibling : row.siblings) {
     reply.array(with_vector ? 5 : 4);
     reply.bulk(sibling.value);
     reply.bulk(to_string(sibling.dot));
-    reply.integer(sibling.deadline ? sibling.deadline->value() : -1);
+    reply.integer(sibling.deadline ? offset.to_system(*sibling.deadline).value() : -1);
     reply.bulk(sibling.deleted ? "deleted" : "live");
     if (with_vector) {
       reply.array(row.context.seen().size());
@@ -177,18 +179,18 @@ std::uint64_t scan_cursor(const Keyspace& keyspace, ByteView key) {
 }
 
 void read_rows(const dynamo::Core& core, const Keyspace& keyspace, const Command& command,
-               WallMs now, ReplyWriter& reply) {
-  reply_found(scan(core, keyspace, command, kScannedPartitions, now), reply);
+               WallMs now, ClockOffset offset, ReplyWriter& reply) {
+  reply_found(scan(core, keyspace, command, kScannedPartitions, now, offset), reply);
 }
 
 std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
-                             PartitionId partition, Command command, WallMs now,
+                             PartitionId partition, Command command, WallMs now, ClockOffset offset,
                              ReplyWriter& reply) {
   if (command.number == 0) {
     const std::uint64_t ordinal = partition.value() - keyspace.first_partition.value();
     command.number = static_cast<std::int64_t>(ordinal << kHashBits);
   }
-  auto found = scan(core, keyspace, command, 1, now);
+  auto found = scan(core, keyspace, command, 1, now, offset);
   if (core.table(partition) == nullptr || found.next >> kHashBits != scan_ordinal(command)) {
     found.next = 0;
   }

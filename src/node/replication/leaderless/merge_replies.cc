@@ -115,7 +115,7 @@ void reply_merged(const Command& command, const CoreRequests::Progress& request,
 }
 
 std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool details,
-                               ReplyWriter& reply) {
+                               ClockOffset offset, ReplyWriter& reply) {
   const auto* const row = table.find(key);
   if (row->siblings.empty()) {
     reply.array(0);
@@ -127,7 +127,7 @@ std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool de
   reply.array(details ? 7 : 4);
   reply_record_value(record, reply);
   reply.bulk(to_string(record.highest_dot()));
-  reply.integer(record.deadline().value_or(WallMs(-1)).value());
+  reply.integer(record.deadline() ? offset.to_system(*record.deadline()).value() : -1);
   reply.bulk(record.type() == dynamo::ValueType::kNone ? "deleted" : "live");
   if (details) {
     reply.array(record.context().seen().size());

@@ -22,6 +22,6 @@ void reply_merged(const Command& command, const CoreRequests::Progress& request,
 // element, version, kind, text]. The key must be there, and not be cold.
 // Returns the record's size.
 std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool details,
-                               ReplyWriter& reply);
+                               ClockOffset offset, ReplyWriter& reply);
 
 }  // namespace kvorum::node

@@ -78,15 +78,16 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
     return reply_digest(core, partitions, reply);
   }
   if (command.op != Op::kSearch) {
-    return read_rows(core, keyspace, command, clock_.now().wall, reply);
+    return read_rows(core, keyspace, command, clock_.now().wall, clock_.offset(), reply);
   }
   const auto& table = *core.table(partitions.front());
   const auto* row = table.find(command.args[0]);
   if (row != nullptr && keyspace.conflict == Conflict::kMerge) {
-    reply_merge_record(table, command.args[0], command.number != 0, reply);
+    reply_merge_record(table, command.args[0], command.number != 0, clock_.offset(), reply);
     return;
   }
-  return row == nullptr ? reply.array(0) : reply_siblings(*row, reply, command.number != 0);
+  return row == nullptr ? reply.array(0)
+                        : reply_siblings(*row, clock_.offset(), reply, command.number != 0);
 }
 
 bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk) {
@@ -105,8 +106,8 @@ bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& wal
       continue;
     }
     bool here = true;
-    for (const auto& key :
-         walk_rows(core, keyspace, partition, walk.next(), clock_.now().wall, walk)) {
+    for (const auto& key : walk_rows(core, keyspace, partition, walk.next(), clock_.now().wall,
+                                     clock_.offset(), walk)) {
       here = leaderless_.fetch_values(partition, key, conn) && here;
     }
     if (!here) {

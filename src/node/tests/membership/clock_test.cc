@@ -136,6 +136,8 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
       ASSERT_EQ(client.ask("SET k v PXAT " + deadline), "OK") << keyspace;
       EXPECT_THAT(number(client.ask("PTTL k")), near(kMinutes, 1000)) << keyspace;
       EXPECT_EQ(client.ask("PEXPIRETIME k"), deadline) << keyspace;
+      EXPECT_THAT(client.ask("KV.SEARCH k"), testing::HasSubstr(deadline)) << keyspace;
+      EXPECT_THAT(client.ask("KV.DUMP"), testing::HasSubstr(deadline)) << keyspace;
     }
     const auto deadline = std::to_string(wall() + kMinutes);
     ASSERT_EQ(cluster.ask(at, "HSETEX h PXAT " + deadline + " FIELDS 1 f v"), "1");
