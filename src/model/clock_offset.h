@@ -2,6 +2,7 @@
 // times, so a step of the system clocks moves no TTL. Clients send and see system times.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -14,8 +15,10 @@ namespace kvorum {
 
 struct ClockOffset {
   static constexpr ByteView kPayloadPrefix = "clock-offset";
+  static constexpr std::int64_t kSlowUsPerMs = 50;
 
   std::int64_t ms = 0;
+  std::int64_t slow_base_us = 0;  // of rising_us(); 0: the clocks have never stepped back
 
   // Both stop at the limits of the type.
   WallMs to_system(WallMs log_time) const {
@@ -29,6 +32,20 @@ struct ClockOffset {
     return WallMs(!__builtin_sub_overflow(system_time.value(), ms, &rest) ? rest
                   : ms < 0                                                ? INT64_MAX
                                                                           : INT64_MIN);
+  }
+
+  // The system time in microseconds, except that it advances slowly instead of following a step
+  // back. It depends on no earlier call, so all nodes agree on it.
+  std::int64_t rising_us(WallMs log_time) const {
+    const auto system_us = 1000 * to_system(log_time).value();
+    return slow_base_us == 0 ? system_us
+                             : std::max(system_us, slow_base_us + kSlowUsPerMs * log_time.value());
+  }
+  void step_to(std::int64_t next_ms, WallMs log_time) {
+    if (next_ms < ms) {
+      slow_base_us = rising_us(log_time) - kSlowUsPerMs * log_time.value();
+    }
+    ms = next_ms;
   }
 
   // For the times of stream consumers, where 0 and -1 mean "never".

@@ -25,7 +25,7 @@
 //                                                digest of the state(u64). Format 4 has the
 //                                                cluster version, whether a digest follows(u8),
 //                                                the digest, the last version(u64) and the clock
-//                                                offset(i64)
+//                                                offset(i64), and after a step back its base(i64)
 #include <algorithm>
 #include <utility>
 
@@ -202,7 +202,8 @@ void Machine::finish_rewrite(Generation copy) {
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  const bool is_timed = record.timed_version != Version() || record.clock_offset.ms != 0;
+  const bool is_timed = record.timed_version != Version() || record.clock_offset.ms != 0 ||
+                        record.clock_offset.slow_base_us != 0;
   const bool versioned = record.cluster_version != 0 || record.digest || is_timed;
   put_fixed(bytes, is_timed        ? kTimedRecordFormat
                    : record.digest ? kDigestRecordFormat
@@ -225,6 +226,9 @@ Bytes Machine::encode(const Record& record) {
   if (is_timed) {
     put_fixed(bytes, record.timed_version.packed);
     put_fixed(bytes, record.clock_offset.ms);
+  }
+  if (record.clock_offset.slow_base_us != 0) {
+    put_fixed(bytes, record.clock_offset.slow_base_us);
   }
   return bytes;
 }
@@ -249,7 +253,8 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   }
   if (is_timed) {
     record.timed_version = {reader.fixed<std::uint64_t>()};
-    record.clock_offset = {reader.fixed<std::int64_t>()};
+    record.clock_offset.ms = reader.fixed<std::int64_t>();
+    record.clock_offset.slow_base_us = reader.rest().empty() ? 0 : reader.fixed<std::int64_t>();
   }
   return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }

@@ -58,7 +58,9 @@ void Machine::apply(const Entry& entry, Observer& observer) {
     if (offset->ms < table.clock_offset().ms) {  // a script's TIME must not fall
       state_->scripts.next_moment(table.clock_offset().to_system(state_->log_time));
     }
-    table.set_clock_offset(*offset);
+    auto stepped = table.clock_offset();
+    stepped.step_to(offset->ms, state_->log_time);
+    table.set_clock_offset(stepped);
   }
   state_->versions.begin_entry(entry.index, state_->log_time);
   const auto expiry = state_->versions.expiry();

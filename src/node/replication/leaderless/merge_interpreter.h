@@ -4,7 +4,9 @@
 // the elements that it names, and its Edit is derived from what the handler leaves there.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
@@ -41,7 +43,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   const kv::Options& options() const { return options_; }
   // For TIME in a script, in microseconds. No two calls return the same.
   std::int64_t next_script_time(WallMs now) {
-    return scripts_.next_moment(clock_offset().to_system(now));
+    return script_time_us_ = std::max(clock_offset().rising_us(now), script_time_us_ + 1);
   }
   bool may_begin_lifetimes() const override { return may_begin_lifetimes_; }
   void allow_lifetimes(bool is_allowed) { may_begin_lifetimes_ = is_allowed; }
@@ -82,6 +84,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   Command command_;  // borrows from the current call
   ElementNames names_;
   Version version_;  // of a key that the last handler has written
+  std::int64_t script_time_us_ = 0;
   bool may_begin_lifetimes_ = false;
 };
 

@@ -150,6 +150,44 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
   }
 }
 
+TEST(Clocks, TheTimeOfLeaderlessScriptsRisesAcrossStepsBackNodesAndRestarts) {
+  TestCluster cluster(3);
+  ASSERT_EQ(cluster.ask(cluster.wait_leader(),
+                        "KV.KEYSPACE CREATE web leaderless conflict=merge conditions=local"),
+            "OK");
+  cluster.run_for(2s);
+  std::int64_t last_us = 0;
+  const auto expect_later = [&](std::uint32_t at) {
+    cluster.run_for(1s);
+    const auto us =
+        number(TestClient(cluster, at, "web")
+                   .ask("EVAL return(redis.call('TIME')[1]*1e6+redis.call('TIME')[2]) 1 k"));
+    EXPECT_GT(us, last_us) << "node " << at;
+    last_us = us;
+  };
+  const auto set_clocks = [&](std::int64_t ms) {
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.node(id).clock_ms = ms;
+    }
+    cluster.run_for(5s);
+  };
+  expect_later(1);
+  for (const std::int64_t ms : {-1 * kMinutes, -2 * kMinutes}) {
+    set_clocks(ms);
+    for (const std::uint32_t at : {2U, 3U, 2U}) {
+      expect_later(at);
+    }
+    ASSERT_EQ(cluster.ask(2, "SAVE"), "OK");
+    cluster.crash(2);
+    cluster.start(2);
+    cluster.run_for(5s);
+    expect_later(2);
+  }
+  cluster.run_for(130s);
+  expect_later(1);
+  EXPECT_THAT(last_us / 1000, near(cluster.now(cluster.node(1)).wall.value(), 1000));
+}
+
 TEST(Clocks, ALeaderlessReplicaThatIsAheadDropsNothingThatLives) {
   TestCluster cluster(3);
   cluster.wait_leader();
