@@ -61,6 +61,11 @@ std::vector<Bytes> walk_rows(const dynamo::Core& core, const Keyspace& keyspace,
                              PartitionId partition, Command command, WallMs now, ClockOffset offset,
                              ReplyWriter& reply);
 bool has_live_key(const dynamo::Table& table, ByteView key, WallMs now);
+// Whether a key that exists on each replica can be gone once their records are merged: each may
+// have removed what the others still have.
+inline bool removals_add_up(const Keyspace& keyspace) {
+  return keyspace.conflict == Conflict::kMerge || keyspace.conflict == Conflict::kSiblings;
+}
 // Which of the keyspace's partitions, from 0, the cursor of a SCAN names.
 std::uint32_t scan_ordinal(const Command& command);
 // The cursor at which that partition begins, and the highest one from which a SCAN finds the key.

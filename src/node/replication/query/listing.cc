@@ -9,6 +9,7 @@
 #include "kv/base/kept_reply.h"
 #include "kv/types/descriptor.h"
 #include "model/keyspaces/partitions.h"
+#include "model/range_command.h"
 #include "model/slot_filter.h"
 #include "node/replication/leaderless/leaderless_reply.h"
 
@@ -250,6 +251,7 @@ Result<void> Listing::begin_scan(Session& session) {
     Bytes recorded;
     kv::ReplyRecorder recorder(recorded);
     scans_.reader.read(keyspace, {terms_.partition}, command, recorder);
+    scans_.reader.append_prints(keyspace, recorded);
     return add_scan(keyspace, self, recorded);
   });
 }
@@ -290,13 +292,18 @@ Result<void> Listing::merge_scans(Session& session) {
   } else if (auto held = scans_.reader.check_held(keyspace, range_->own_partitions); !held) {
     return held;
   } else {
-    add_page(std::move(range_->own->page));
+    Bytes recorded;
+    kv::ReplyRecorder recorder(recorded);
+    reply_page(range_->own->page, recorder);
+    const auto page_bytes = recorded.size();
+    scans_.reader.append_prints(keyspace, recorded);
+    add_page(keyspace, std::move(range_->own->page), Reader(ByteView(recorded).substr(page_bytes)));
     limit_page(keyspace);
   }
   Command exists;
   exists.op = Op::kExists;
   for (const auto& [key, holders] : keys_) {
-    if (holders < quorum_of(keyspace, key.second)) {
+    if (holders.count < quorum_of(keyspace, key.second)) {
       exists.args.emplace_back(key.second);
     }
   }
@@ -308,13 +315,15 @@ Result<void> Listing::merge_scans(Session& session) {
   return {};
 }
 
-Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded) {
+Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView answer) {
+  Reader prints(answer);
+  const auto recorded = kv::take_recorded_value(prints);
   if (range_ != nullptr) {
     RangeRead read(decoded(scan_), {});
     if (!read.add_reply(recorded)) {
       return fail(ErrorCode::kGeneric, "node {}: a malformed answer", node.value());
     }
-    add_page(std::move(read.page));
+    add_page(keyspace, std::move(read.page), prints);
     return {};
   }
   Reader reader(recorded);
@@ -322,7 +331,7 @@ Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView r
   const auto cursor = parse_number<std::uint64_t>(take_recorded_string(reader, valid));
   for (auto count = kv::take_recorded_array(reader); valid && count > 0; --count) {
     const auto key = take_recorded_string(reader, valid);
-    key_bytes_ += ++keys_[{scan_cursor(keyspace, key), Bytes(key)}] == 1 ? key.size() : 0;
+    add_key(keyspace, scan_cursor(keyspace, key), key, prints);
   }
   if (!valid || !cursor || !reader.done()) {
     return fail(ErrorCode::kGeneric, "node {}: a malformed answer", node.value());
@@ -331,13 +340,25 @@ Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView r
   return {};
 }
 
+// A node of cluster version 20 sends no fingerprints, so it agrees with no other.
+void Listing::add_key(const Keyspace& keyspace, std::uint64_t cursor, ByteView key,
+                      Reader& prints) {
+  const auto print = removals_add_up(keyspace) ? prints.fixed<std::uint64_t>() : 1;
+  const auto [at, is_new] = keys_.try_emplace({cursor, Bytes(key)}, Holders{1, print});
+  if (is_new) {
+    key_bytes_ += key.size();
+  } else if (print != 0 && print == at->second.print) {
+    ++at->second.count;
+  }
+}
+
 // Ends the step before it exceeds COUNT or kVerifiedKeys. Keys with the same cursor stay together.
 void Listing::limit_keys() {
   const auto wanted = static_cast<std::size_t>(decoded(scan_).number2);
   std::size_t count = 0;
   std::size_t disputed = 0;
   for (const auto& [key, holders] : keys_) {
-    disputed += holders < replicas_.size() ? 1 : 0;
+    disputed += holders.count < replicas_.size() ? 1 : 0;
     if ((++count > wanted || disputed > kVerifiedKeys) && key.first > keys_.begin()->first.first) {
       end_ = std::min(end_, key.first);
       break;
@@ -356,7 +377,7 @@ Result<void> Listing::remove_deleted(const Session& session, const CoreRequests:
   const auto now = scans_.tokens.time_of(session, terms_);
   auto result = reads.results.begin();
   for (auto key = keys_.begin(); key != keys_.end();) {
-    bool exists = key->second >= quorum_of(keyspace, key->first.second);
+    bool exists = key->second.count >= quorum_of(keyspace, key->first.second);
     if (!exists) {
       exists = merges ? result->existed : look(result->row, now).count > 0;
       exists = exists && (!verifies_types(keyspace, scan) || has_listed_type(scan, *result));

@@ -4,7 +4,8 @@
 // 1. It reads one key in each of the next partitions at that level. The replicas that answer form a
 //    quorum by all the rules of a read: for slow nodes, refilling replicas, moves and sessions.
 // 2. It sends the SCAN to those replicas, and merges their keys up to the lowest of their cursors.
-// 3. It reads each key that only some of them have, which may be new, deleted or replaced.
+// 3. It reads each key that only some of them have, which may be new, deleted or replaced. Where
+//    removals add up, it also reads those whose records differ.
 //
 // If a replica refuses the SCAN or falls silent, the step starts again, once.
 #pragma once
@@ -45,7 +46,11 @@ class Listing final : public DataRequest {
 
  private:
   enum class Stage : std::uint8_t { kFindQuorum, kScan, kVerify, kPaused, kDone };
-  using Keys = std::map<std::pair<std::uint64_t, Bytes>, std::size_t>;
+  struct Holders {  // of a key, as far as they agree with the first one
+    std::size_t count = 0;
+    std::uint64_t print = 0;
+  };
+  using Keys = std::map<std::pair<std::uint64_t, Bytes>, Holders>;
 
   static constexpr std::size_t kVerifiedKeys = 128;  // in one step
 
@@ -67,14 +72,16 @@ class Listing final : public DataRequest {
   Result<void> begin_scan(Session& session);
   void check_replicas();
   Result<void> merge_scans(Session& session);
-  Result<void> add_scan(const Keyspace& keyspace, NodeId node, ByteView recorded);
+  Result<void> add_scan(const Keyspace& keyspace, NodeId node, ByteView answer);
+  // Takes the key's fingerprint from `prints` (LocalReader::append_prints()).
+  void add_key(const Keyspace& keyspace, std::uint64_t cursor, ByteView key, Reader& prints);
   void limit_keys();
   Result<void> remove_deleted(const Session& session, const CoreRequests::Progress& reads);
   Result<void> end_step();
   void reply_step(ReplyWriter& reply) const;
   // listing_range.cc
   void ask_for_pages(const Session& session);
-  void add_page(KeyPage page);
+  void add_page(const Keyspace& keyspace, KeyPage page, Reader prints);
   // Ends the page at the lowest cursor, or before it exceeds a limit.
   void limit_page(const Keyspace& keyspace);
   // How many replicas were asked for the key.
@@ -97,7 +104,7 @@ class Listing final : public DataRequest {
   bool is_overdue_ = false;
   std::uint64_t end_ = 0;         // the cursor of the next step
   std::uint64_t quorum_end_ = 0;  // `replicas_` are a quorum before this cursor
-  Keys keys_;                     // by cursor and name: how many replicas have it
+  Keys keys_;                     // by cursor and name
   std::size_t key_bytes_ = 0;
   std::optional<Error> failure_;
 };

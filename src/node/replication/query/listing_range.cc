@@ -35,10 +35,9 @@ void Listing::ask_for_pages(const Session& session) {
   }
 }
 
-void Listing::add_page(KeyPage page) {
-  for (auto& key : page.keys) {
-    const auto bytes = key.size();
-    key_bytes_ += ++keys_[{0, std::move(key)}] == 1 ? bytes : 0;
+void Listing::add_page(const Keyspace& keyspace, KeyPage page, Reader prints) {
+  for (const auto& key : page.keys) {
+    add_key(keyspace, 0, key, prints);
   }
   if (page.cursor && (!range_->cursor || *page.cursor < *range_->cursor)) {
     range_->cursor = std::move(page.cursor);
@@ -60,7 +59,7 @@ void Listing::limit_page(const Keyspace& keyspace) {
   std::size_t disputed = 0;
   auto key = keys_.begin();
   for (; key != keys_.end() && (!cursor || key->first.second <= *cursor); ++key) {
-    disputed += key->second < quorum_of(keyspace, key->first.second) ? 1 : 0;
+    disputed += key->second.count < quorum_of(keyspace, key->first.second) ? 1 : 0;
     if (++count > range_->own->count || bytes >= KeyPage::kMaxBytes || disputed > kVerifiedKeys) {
       cursor = std::prev(key)->first.second;
       break;

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "base/checksum.h"
+#include "base/codec.h"
+#include "kv/base/kept_reply.h"
 #include "kv/machine/machine.h"
 #include "node/replication/leaderless/leaderless_reply.h"
 #include "node/replication/leaderless/merge_replies.h"
@@ -88,6 +91,24 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
   }
   return row == nullptr ? reply.array(0)
                         : reply_siblings(*row, clock_.offset(), reply, command.number != 0);
+}
+
+void LocalReader::append_prints(const Keyspace& keyspace, Bytes& page) const {
+  if (!keyspace.leaderless() || !removals_add_up(keyspace)) {
+    return;
+  }
+  const auto now = clock_.now().wall;
+  Bytes prints;
+  Reader reader(page);
+  kv::take_recorded_array(reader);
+  kv::take_recorded_value(reader);  // the cursor
+  for (auto count = kv::take_recorded_array(reader); count > 0; --count) {
+    const auto key = kv::recorded_bulk(kv::take_recorded_value(reader));
+    const auto* table = leaderless_.core().table(keyspace.partition_of(slot_of(key)));
+    put_fixed(prints, table != nullptr && has_live_key(*table, key, now) ? table->print(key)
+                                                                         : std::uint64_t{0});
+  }
+  page += prints;
 }
 
 bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk) {

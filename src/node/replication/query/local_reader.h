@@ -40,6 +40,9 @@ class LocalReader {
   // This node must hold the partitions.
   void read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
             const Command& command, ReplyWriter& reply);
+  // If removals_add_up(), appends a fingerprint(u64) for each key to the recorded reply of SCAN or
+  // KV.RANGE. It is 0 if the key no longer exists.
+  void append_prints(const Keyspace& keyspace, Bytes& page) const;
   // Scans the next slice of a leaderless keyspace. Returns true at the end; otherwise `conn` is
   // woken when the scan can continue.
   bool continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk);

@@ -22,7 +22,7 @@ QueryModule::QueryModule(const Deps& deps)
                     indexer},
       server({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.queries,
               deps.cluster.keyspaces, deps.auth.users, deps.partitions, deps.ordered.leadership,
-              deps.leaderless.fencing, reader, indexer}) {
+              deps.leaderless.fencing, reader, indexer, deps.cluster.version}) {
   deps.memory.add(indexer);
   deps.ordered.keyspace_reader.set_range_reader(indexer);
 }

@@ -20,6 +20,11 @@
 #include "node/replication/scripts/kill.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr FeatureVersion kListedPrintsSince{21};
+
+}  // namespace
 
 void QueryServer::on_query(const Query& query) {
   if (auto message = integrity_message(query)) {
@@ -74,6 +79,9 @@ bool QueryServer::continue_range(const Query& query, RangeRead& read) {
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
   reply_page(read.page, recorder);
+  if (held && deps_.version.allows(kListedPrintsSince)) {
+    deps_.reader.append_prints(*keyspace, recorded);
+  }
   send_answer(query, held.map([&recorded] { return std::move(recorded); }));
   return true;
 }
@@ -195,6 +203,9 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   }
   return deps_.reader.check_size(query.partitions.front(), command).map([&] {
     deps_.reader.read(*keyspace, query.partitions, command, recorder);
+    if (command.op == Op::kScan && deps_.version.allows(kListedPrintsSince)) {
+      deps_.reader.append_prints(*keyspace, recorded);
+    }
     return std::optional(std::move(recorded));
   });
 }

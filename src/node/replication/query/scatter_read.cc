@@ -275,7 +275,8 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
   }
   std::vector<ByteView> parts;
   for (const auto& one : asked) {
-    if (NoReply nobody; !kv::replay(parts.emplace_back(one.answer->reply), nobody)) {
+    Reader reader(one.answer->reply);  // fingerprints may follow the reply to SCAN
+    if (parts.emplace_back(kv::take_recorded_value(reader)).empty()) {
       return error_of(*one.answer);
     }
   }

@@ -94,6 +94,47 @@ TEST(ListingTest, AKeyIsNotListedUnderTheTypeThatAStaleReplicaHas) {
   }
 }
 
+TEST(ListingTest, ACollectionThatConcurrentRemovalsHaveEmptiedIsNotListed) {
+  for (const auto& [command, listed] :
+       {std::pair("DBSIZE", "1"), std::pair("KEYS *", R"(["kept"])"),
+        std::pair("SCAN 0 COUNT 100", R"(["0" ["kept"]])"),
+        std::pair("KV.RANGE", R"([nil ["kept"]])")}) {
+    TestCluster cluster(3);
+    cluster.wait_leader();
+    cluster.run_for(3s);
+    ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE m leaderless conflict=merge partitions=1"), "OK");
+    TestClient one(cluster, 1, "m");
+    TestClient three(cluster, 3, "m");
+    ASSERT_EQ(one.ask("KV.AT all SADD emptied a b"), "2");
+    ASSERT_EQ(one.ask("KV.AT all SADD kept a b c"), "3");
+    cluster.drop_chance(100);  // no link breaks, so no hint repairs the keys
+    for (const std::string key : {"emptied", "kept"}) {
+      ASSERT_EQ(one.ask("KV.AT one SREM " + key + " a"), "1");
+      ASSERT_EQ(three.ask("KV.AT one SREM " + key + " b"), "1");
+    }
+    cluster.run_for(20ms);
+    cluster.drop_chance(0);
+    EXPECT_EQ(one.ask(std::string("KV.AT all ") + command), listed) << command;
+  }
+}
+
+TEST(ListingTest, ReplicasThatAgreeOnTheirCollectionsNeedNoFurtherSteps) {
+  TestCluster cluster(4);
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE m leaderless conflict=merge partitions=1"), "OK");
+  TestClient writer(cluster, 1, "m");
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_EQ(writer.ask(fmt::format("KV.AT all SADD k{} a", i)), "1");
+  }
+  for (std::uint32_t node = 1; node <= 4; ++node) {
+    TestClient client(cluster, node, "m");
+    EXPECT_THAT(client.ask("KV.AT quorum SCAN 0 COUNT 1000"), testing::StartsWith(R"(["0" ["k)"));
+    EXPECT_THAT(client.ask("KV.AT eventual SCAN 0 COUNT 1000"), testing::StartsWith(R"(["0" ["k)"));
+    EXPECT_THAT(client.ask("KV.AT quorum KV.RANGE COUNT 1000"), testing::StartsWith(R"([nil ["k)"));
+  }
+}
+
 TEST(ListingTest, ThePolicyOfAPrefixAppliesToThePatternsThatMayMatchIt) {
   TestCluster cluster(3);
   cluster.wait_leader();
