@@ -66,6 +66,9 @@ inline constexpr Duration kOnTheWay = 60s;
 // A request or its answer is lost if a long message that began so much later is still ahead of it.
 inline constexpr Duration kMaxLinkQueueTime = 10s;
 
+// An answer of this size shows that the later ones of its sender are queued on the link, not lost.
+inline constexpr std::size_t kLongAnswerBytes = std::size_t{16} << 10;
+
 // How far ahead bounds are asked for.
 inline constexpr std::uint64_t kCounterAhead = std::uint64_t{1} << 20;
 inline constexpr std::int64_t kStampAheadMs = 3000;

@@ -16,12 +16,28 @@ void Timers::set_for(std::uint64_t id) {
   late_.push_back({self_.now.mono + self_.options.request_timeout, id});
 }
 
-// They come nearly in order: this is near the end.
 std::uint64_t Timers::set(Instant deadline) {
+  add_late_read(new_id(), deadline);
+  return last_id_;
+}
+
+bool Timers::set_again(std::uint64_t id, Instant deadline) {
+  if (deadline <= self_.now.mono) {
+    return false;
+  }
+  add_late_read(id, deadline);
+  return true;
+}
+
+bool Timers::is_slow(Instant sent) const {
+  return self_.now.mono - sent >= self_.options.request_timeout / 8;
+}
+
+// They come nearly in order: this is near the end.
+void Timers::add_late_read(std::uint64_t id, Instant deadline) {
   const auto place = std::upper_bound(late_reads_.begin(), late_reads_.end(), deadline,
                                       [](Instant at, const Timer& timer) { return at < timer.at; });
-  late_reads_.insert(place, {deadline, new_id()});
-  return last_id_;
+  late_reads_.insert(place, {deadline, id});
 }
 
 void Timers::hedge(std::uint64_t id) {

@@ -19,7 +19,11 @@ class Timers {
   std::uint64_t set();                           // a new number, with the time of a request
   std::uint64_t set(Instant deadline);           // ... of a read that waits since some time ago
   void set_for(std::uint64_t id);                // a number of another kind
-  void hedge(std::uint64_t id);                  // asks everybody, if the answer takes long
+  // For a request whose timer has run out. False if its deadline has not moved since it was set.
+  bool set_again(std::uint64_t id, Instant deadline);
+  // Whether a request that was sent then has had half of the time until its hedge.
+  bool is_slow(Instant sent) const;
+  void hedge(std::uint64_t id);  // asks everybody, if the answer takes long
   void hedge(std::uint64_t id, Duration wait);
 
   // The next one whose time has come.
@@ -42,6 +46,7 @@ class Timers {
     Instant at;
     std::uint64_t id = 0;
   };
+  void add_late_read(std::uint64_t id, Instant deadline);
   std::optional<std::uint64_t> take(std::deque<Timer>& timers) const;
 
   const Self& self_;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "dynamo/requests/reads.h"
@@ -38,7 +39,12 @@ bool Queries::send(const Partition& partition, std::uint64_t id, Query& query) {
     return false;
   }
   const auto home = partition.home_of(query.request.key, up);  // which gets its writes
-  Message message = partition.make(MessageType::kQuery, up[(home + query.turn++) % up.size()]);
+  const NodeId to = up[(home + query.turn++) % up.size()];
+  if (std::ranges::count(query.queued_at, to) > 0) {
+    return true;
+  }
+  query.asked.push_back(to);
+  Message message = partition.make(MessageType::kQuery, to);
   message.id = id;
   message.command = encode_query(query.request);
   message.share = query.request.share;
@@ -52,7 +58,7 @@ void Queries::forward(const Partition& partition, const ReadRequest& request, In
     return;  // its sender asks another replica
   }
   const std::uint64_t id = self_.timers.set(deadline);
-  Query query{request, 0};
+  Query query{request, self_.now.mono, deadline};
   if (!send(partition, id, query)) {
     return reads_.refuse(
         request, {ErrorCode::kNoQuorum, fmt::format("0 of {} replicas are up, r={}",
@@ -99,7 +105,24 @@ void Queries::send_results() {
   });
 }
 
+void Queries::restart_timeouts(const Message& answer) {
+  for (auto at = open_.upper_bound(answer.id);
+       at != open_.end() && self_.timers.is_slow(at->second.sent); ++at) {
+    Query& query = at->second;
+    if (std::ranges::count(query.asked, answer.from) == 0) {
+      continue;
+    }
+    query.deadline = self_.now.mono + self_.options.request_timeout;
+    if (std::ranges::count(query.queued_at, answer.from) == 0) {
+      query.queued_at.push_back(answer.from);
+    }
+  }
+}
+
 void Queries::on_query_done(const Message& message) {
+  if (message.command.size() >= kLongAnswerBytes) {
+    restart_timeouts(message);
+  }
   const auto at = open_.find(message.id);
   Incarnation unused;
   Result result;
@@ -131,12 +154,15 @@ bool Queries::ask_again(std::uint64_t id) {
 }
 
 bool Queries::expire(std::uint64_t id) {
-  const auto query = open_.extract(id);
-  if (query) {
-    reads_.refuse(query.mapped().request, {ErrorCode::kTimeout, "no replica answered"});
+  const auto at = open_.find(id);
+  if (at == open_.end()) {
+    return false;
+  }
+  if (!self_.timers.set_again(id, at->second.deadline)) {
+    reads_.refuse(open_.extract(at).mapped().request, {ErrorCode::kTimeout, "no replica answered"});
     self_.results.back().ended = Ended::kTimeout;
   }
-  return static_cast<bool>(query);
+  return true;
 }
 
 }  // namespace kvorum::dynamo

@@ -32,10 +32,15 @@ class Queries {
  private:
   struct Query {
     ReadRequest request;
+    Instant sent;
+    Instant deadline;
     std::size_t turn = 0;  // selects the replica
+    Nodes asked = {};
+    Nodes queued_at = {};  // those of them that are known to be sending earlier answers
   };
 
   bool send(const Partition& partition, std::uint64_t id, Query& query);
+  void restart_timeouts(const Message& answer);  // as Reads::restart_timeouts()
 
   Self& self_;
   Partitions& partitions_;

@@ -33,6 +33,34 @@ bool Reads::lacks_values(Partition& partition, const Asked& asked, const Message
   return lacks;
 }
 
+// A link delivers answers in order, so the reads behind a long one have made progress, and so have
+// those that it had no room for. To ask the same node again would only lengthen its queue.
+void Reads::restart_timeouts(const Asked& answered, const Message& message) {
+  const auto deadline = self_.now.mono + self_.options.request_timeout;
+  const auto restart_all = [&](const Asked& asked) {
+    for (const Asker& asker : asked.askers) {
+      const auto at = asker.light ? reads_.end() : reads_.find(asker.id);
+      if (at == reads_.end() || at->second->write != nullptr || at->second->disputes > 0) {
+        continue;
+      }
+      Read& read = *at->second;
+      read.deadline = deadline;
+      if (std::ranges::count(read.queued_at, asked.to) == 0) {
+        read.queued_at.push_back(asked.to);
+      }
+    }
+  };
+  if (!message.keys.empty()) {
+    restart_all(answered);
+  }
+  for (auto& [number, asked] : asked_) {  // tidy: allow pure, the order does not matter
+    if (asked.to == message.from && number > message.id) {
+      asked.deadline = deadline;
+      restart_all(asked);
+    }
+  }
+}
+
 void Reads::on_read_done(const Message& message) {
   const auto at = asked_.find(message.id);
   Partition* partition = partitions_.find(message.partition);
@@ -44,6 +72,9 @@ void Reads::on_read_done(const Message& message) {
   }
   const Asked asked = std::move(at->second);
   asked_.erase(at);
+  if (self_.timers.is_slow(asked.sent) && size_of(message) >= kLongAnswerBytes) {
+    restart_timeouts(asked, message);
+  }
   Said said{message, boost::make_local_shared<const Context>(message.cut), {}};
   for (const auto& [key, row] : message.rows) {
     said.rows.emplace(key, row);

@@ -56,6 +56,7 @@ void Reads::Read::begin_anew() {
   print = 0;
   answers.clear();
   asked.clear();
+  queued_at.clear();
   writes_back = false;
   lacks_room = false;
   have.clear();
@@ -330,9 +331,14 @@ bool Reads::ask_again(std::uint64_t id) {
 bool Reads::expire(std::uint64_t id) {
   const auto at = reads_.find(id);
   if (at == reads_.end()) {
-    return asked_.erase(id) != 0;
+    const auto asked = asked_.find(id);
+    return asked != asked_.end() &&
+           (self_.timers.set_again(id, asked->second.deadline) || asked_.erase(id) != 0);
   }
   Read& late = *at->second;
+  if (self_.timers.set_again(id, late.deadline)) {
+    return true;
+  }
   const Partition* partition = partitions_.find(late.request.partition);
   if (partition != nullptr && late.answers.size() >= late.request.r &&
       lacks_seen(*partition, late)) {
@@ -437,7 +443,8 @@ std::size_t Reads::ask_from(Partition& partition, std::uint64_t id, Read& read,
     const NodeId node = order[(first + i) % order.size()];
     const bool asked = std::find(read.asked.begin(), read.asked.end(), node) != read.asked.end();
     if (node != self_.id.node && self_.peers.is_up(node) &&
-        !(count ? asked : read.has_answered(node))) {
+        !(count ? asked
+                : read.has_answered(node) || std::ranges::count(read.queued_at, node) > 0)) {
       if (!asked) {
         read.asked.push_back(node);
       }
@@ -473,7 +480,7 @@ void Reads::send_ask(const Partition& partition, AskBatch batch) {
   }
   asked_.emplace(message.id, Asked{batch.to, partition.config.id,
                                    self_.now.mono + self_.options.request_timeout,
-                                   std::move(batch.askers), std::move(batch.keys)});
+                                   std::move(batch.askers), std::move(batch.keys), self_.now.mono});
   self_.outbox.send(std::move(message));
 }
 

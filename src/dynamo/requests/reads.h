@@ -71,6 +71,7 @@ class Reads {
     std::uint64_t print = 0;  // of it
     boost::container::small_vector<Answer, 3> answers;
     Nodes asked;
+    Nodes queued_at;  // those of them that are known to be sending earlier answers
     bool writes_back = false;
     bool lacks_room = false;    // for the record of some answer
     bool refilling = false;     // its answers are those of Result::refilling
@@ -97,6 +98,7 @@ class Reads {
     Instant deadline;
     std::vector<Asker> askers;
     KeyList keys;
+    Instant sent;
   };
   struct Said {  // a kReadDone
     const Message& message;
@@ -133,6 +135,7 @@ class Reads {
   void ask(Partition& partition, NodeId node, const Asker& asker, ByteView key);
   void send_ask(const Partition& partition, AskBatch batch);
   bool lacks_values(Partition& partition, const Asked& asked, const Message& message);
+  void restart_timeouts(const Asked& answered, const Message& message);
   void hear_answer(Partition& partition, const Asker& asker, ByteView key, Instant deadline,
                    const Said& said);
   static std::size_t needed(const ReadRequest& request, const Owners::Set& set);
