@@ -196,6 +196,8 @@ class Table {
   // The first lap of the clock may start anywhere, and the third evicts what the second unmarked.
   static constexpr unsigned kLaps = 3;
   static constexpr std::uint32_t kWordBits = 64;
+  // The memory of a longer row is not kept for the next.
+  static constexpr std::size_t kFoundBytes = std::size_t{64} << 10;
 
   // A row is one block: Head, key, encoded row. Of a cold one: the bytes that its row had, then the
   // row with empty values.
@@ -242,6 +244,7 @@ class Table {
   void chill(Slot& slot);
   void repack(Slot& slot, Head head, const Row& row, std::size_t large_bytes = 0);
   void use(const Slot& slot) const;
+  static void prefetch_rest(const void* block);
   static void unpack(const Slot& slot, Row& row);
   static void unpack_versions(const Slot& slot, Row& row);
   static std::size_t leaf_of(std::uint64_t hash) { return range_of(hash, kDepth).number; }
