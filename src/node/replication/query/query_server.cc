@@ -24,6 +24,12 @@ namespace {
 
 constexpr FeatureVersion kListedPrintsSince{21};
 
+void append_prints(const QueryServer::Deps& deps, const Keyspace& keyspace, Op op, Bytes& reply) {
+  if ((op == Op::kScan || op == Op::kRange) && deps.version.allows(kListedPrintsSince)) {
+    deps.reader.append_prints(keyspace, reply);
+  }
+}
+
 }  // namespace
 
 void QueryServer::on_query(const Query& query) {
@@ -79,8 +85,8 @@ bool QueryServer::continue_range(const Query& query, RangeRead& read) {
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
   reply_page(read.page, recorder);
-  if (held && deps_.version.allows(kListedPrintsSince)) {
-    deps_.reader.append_prints(*keyspace, recorded);
+  if (held) {
+    append_prints(deps_, *keyspace, Op::kRange, recorded);
   }
   send_answer(query, held.map([&recorded] { return std::move(recorded); }));
   return true;
@@ -203,9 +209,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   }
   return deps_.reader.check_size(query.partitions.front(), command).map([&] {
     deps_.reader.read(*keyspace, query.partitions, command, recorder);
-    if (command.op == Op::kScan && deps_.version.allows(kListedPrintsSince)) {
-      deps_.reader.append_prints(*keyspace, recorded);
-    }
+    append_prints(deps_, *keyspace, command.op, recorded);
     return std::optional(std::move(recorded));
   });
 }
