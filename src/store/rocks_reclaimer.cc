@@ -112,8 +112,10 @@ void Reclaimer::work() {
 bool Reclaimer::await_flush_and_cursors(rocksdb::SequenceNumber sequence) {
   rotation_wanted_ = !KVORUM_MUTANT(kDeleteBeforeSwitch);
   return await([&] {
-    return !rotation_wanted_ && !is_flushing_() &&
-           (!has_cursor_before(sequence) || KVORUM_MUTANT(kDeleteUnderCursor));
+    const bool has_cursor = has_cursor_before(sequence) && !KVORUM_MUTANT(kDeleteUnderCursor);
+    const std::lock_guard lock(deleting_);
+    kept_by_cursor_ = has_cursor && !replaced_.empty();
+    return !rotation_wanted_ && !is_flushing_() && !has_cursor;
   });
 }
 

@@ -44,6 +44,8 @@ class Reclaimer {
   bool wants_rotation() const { return rotation_wanted_; }
   void on_rotated() { rotation_wanted_ = false; }
   bool is_compacting() const { return compacting_; }
+  // Whether an open cursor delays the deletion of a replaced generation.
+  bool is_kept_by_cursor() const { return kept_by_cursor_; }
 
  private:
   // Has no live rows.
@@ -79,6 +81,7 @@ class Reclaimer {
   const std::function<bool()> is_flushing_;
   std::atomic<bool> rotation_wanted_ = false;
   std::atomic<bool> compacting_ = false;
+  std::atomic<bool> kept_by_cursor_ = false;
 
   std::mutex deleting_;  // guards the next one, and is held while its tables are deleted
   std::vector<Replaced> replaced_;

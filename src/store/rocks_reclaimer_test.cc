@@ -171,9 +171,11 @@ TEST_F(ReplacedData, IsDeletedAfterTheLastCursorAndTheCopyIsNotCompacted) {
                       ChangeRows{kOne, kCopy, RowChanges().erase("0300")}, PutPartition{kOne, "2"}})
                   .value());
   EXPECT_FALSE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2, 5s));
+  EXPECT_EQ(store_->space().spare, 0U) << "further rewrites would pile up";
   EXPECT_EQ(count(*cursor), kRows);
   cursor = nullptr;
   EXPECT_TRUE(shrinks_to(".sst", 3 * kRows * kRowBytes / 2));
+  EXPECT_GT(store_->space().spare, 0U);
   EXPECT_TRUE(std::ranges::includes(large_tables(), copied));
   open();
   EXPECT_EQ(count(*store_->rows(kOne, kFirst)), 0);

@@ -68,7 +68,10 @@ Space RocksStore::space() {
   if ((wants_rotation() || has_excess_logs) && !failed_ && !is_flushing()) {
     static_cast<void>(sync_log().and_then([this] { return rotate(); }));
   }
-  const auto space = free_space_.check();
+  auto space = free_space_.check();
+  if (reclaimer_ && reclaimer_->is_kept_by_cursor()) {
+    space.spare = 0;
+  }
   if (space.low && !failed_) {
     reclaim_urgently();
   }

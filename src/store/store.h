@@ -144,11 +144,13 @@ class RowCursor {
 
 // Of the disk.
 struct Space {
-  bool low = false;                  // no more is to be taken from clients but what frees some
-  std::uint64_t room = UINT64_MAX;   // while it is low: for what a node writes besides its votes
-  std::uint64_t needed = 0;          // while it is low: the free space below which it is
-  std::uint64_t missing = 0;         // of that
-  std::uint64_t spare = UINT64_MAX;  // while it is not low: what may be added before it is
+  bool low = false;                 // no more is to be taken from clients but what frees some
+  std::uint64_t room = UINT64_MAX;  // while it is low: for what a node writes besides its votes
+  std::uint64_t needed = 0;         // while it is low: the free space below which it is
+  std::uint64_t missing = 0;        // of that
+  // While it is not low: what a rewrite may add before it is. Nothing while a cursor keeps the
+  // generation that an earlier one has replaced.
+  std::uint64_t spare = UINT64_MAX;
 };
 
 // Thread: write() from one thread at a time (the disk thread); reads may run beside it on another

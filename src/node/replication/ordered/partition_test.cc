@@ -96,6 +96,26 @@ TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
   EXPECT_TRUE(checkpointer.retention().compact(checkpointer.durable_applied(), batch));
 }
 
+TEST_F(CheckpointerTest, ATransferKeepsTheLogBehindItsCheckpoint) {
+  options.log_keep_bytes = 1;
+  auto& retention = checkpointer.retention();
+  const auto apply = [&] {
+    write();
+    Entry entry;
+    entry.payload = share(Bytes(1000, 'x'));
+    retention.on_applied(entry);
+  };
+  apply();
+  retention.on_checkpoint();  // one that is skipped
+  apply();
+  EXPECT_FALSE(retention.compact(Index(1), batch));
+  retention.on_transfer();
+  retention.on_checkpoint();
+  EXPECT_FALSE(retention.compact(state.machine->applied(), batch));
+  elapse(3s);
+  EXPECT_TRUE(retention.compact(state.machine->applied(), batch));
+}
+
 TEST_F(CheckpointerTest, AnInterruptedSnapshotEndsWhenTheLogOvertakesIt) {
   SnapshotReceiver receiver(runtime, state);
   kv::Machine::Record record{};

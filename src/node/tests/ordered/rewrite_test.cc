@@ -222,6 +222,20 @@ TEST_F(CrowdedRewrites, OneIsAbandonedBeforeValuesTurnCold) {
   EXPECT_EQ(stored().generation, old_);
 }
 
+class SlowRewrites : public Rewrites {
+ protected:
+  SlowRewrites() : Rewrites(100'000'000) {}
+};
+
+TEST_F(SlowRewrites, OneIsAbandonedIfTheLogOutgrowsItsLimit) {
+  begin_rewrite();
+  for (int i = 0; i < 3; ++i) {  // the data stays small
+    fill('b', 0, 10, 900'000);
+  }
+  expect_abandoned();
+  expect_all_stored();
+}
+
 class SkippedCheckpoints : public Rewrites {
  protected:
   SkippedCheckpoints() : Rewrites(0, 1000) {}

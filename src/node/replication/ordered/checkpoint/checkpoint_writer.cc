@@ -20,7 +20,9 @@ constexpr std::int64_t kEncodingSlicePart = 32;
 constexpr std::int64_t kLongSliceFactor = 4;
 // An urgent one also encodes about twice as much as was changed since its last slice.
 constexpr std::int64_t kNsPerChangedByte = 4;
+// A retry may copy the whole checkpoint, so it waits that long for each of these parts.
 constexpr Duration kCheckpointRetry = 500ms;
+constexpr std::size_t kRetriedBytes = std::size_t{64} << 20;
 
 // Puts the changes of the earlier checkpoint that `later` does not replace in front of it.
 void include_earlier(store::Batch earlier, store::Batch& later) {
@@ -165,7 +167,8 @@ CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch) {
 
 void CheckpointWriter::retry_later() {
   step_ = Step::kRefused;
-  timer_.set(runtime_.now().mono + kCheckpointRetry);
+  const auto parts = static_cast<std::int64_t>(1 + bytes() / kRetriedBytes);
+  timer_.set(runtime_.now().mono + kCheckpointRetry * parts);
 }
 
 CheckpointWriter::Added CheckpointWriter::abandon(store::Batch& batch) {

@@ -113,10 +113,19 @@ bool Checkpointer::has_room_to_rewrite() const {
          (budget == 0 || memory_.used() <= budget / 2 || KVORUM_MUTANT(kRewriteOfColdValues));
 }
 
+// Whether the log, or the changes that no checkpoint has, have reached that much of their limits.
+// At 100 percent a rewrite begins, and at 200 it is abandoned.
+bool Checkpointer::has_skipped_too_much(std::uint64_t percent) const {
+  // A quarter is left for the log that is written during the rewrite.
+  return replay_.should_shrink(memory_.plan().replay_bytes / 400 * 3 * percent) ||
+         state_.machine->dirty_bytes() >= kMaxSkippedBytes / 100 * percent;
+}
+
 void Checkpointer::allow_rewrites(bool on) {
   allows_rewrites_ =
       on && state_.id != kMetaPartition && newest() >= checkpoint_wanted_ && !needs_checkpoint_;
-  if (rewrite_.is_active() && (!allows_rewrites_ || !has_room_to_rewrite())) {
+  if (rewrite_.is_active() &&
+      (!allows_rewrites_ || !has_room_to_rewrite() || has_skipped_too_much(200))) {
     rewrite_.abandon();
   }
 }
@@ -156,10 +165,8 @@ bool Checkpointer::prefers_rewrite(Now now) {
   const auto percent =
       125 +
       staggered(Duration(kPercentSteps), runtime_.self(), state_.id).count() * 50 / kPercentSteps;
-  const auto limit = memory_.plan().replay_bytes;
-  const bool is_log_full = log >= data / 100 * static_cast<std::uint64_t>(percent) ||
-                           replay_.should_shrink(limit - limit / 4) ||
-                           table.dirty_bytes() >= kMaxSkippedBytes;
+  const bool is_log_full =
+      log >= data / 100 * static_cast<std::uint64_t>(percent) || has_skipped_too_much(100);
   const auto step = next_rewrite_step({.data = data,
                                        .changed = table.dirty_bytes(),
                                        .log = log,
@@ -169,7 +176,7 @@ bool Checkpointer::prefers_rewrite(Now now) {
   }
   if (!rewrite_.may_begin()) {
     timer_.set(timer_.is_due(now.mono) ? now.mono + kPostponement : timer_.at());
-    return !replay_.should_shrink(limit) && table.dirty_bytes() < kMaxSkippedBytes;
+    return !has_skipped_too_much(125);
   }
   has_tried_rewrite_ = true;
   if (kv::Rewriter::can_sort(table)) {  // a slot may have grown while checkpoints were skipped
@@ -196,7 +203,10 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   }
   const bool is_large = has_much_to_write();
   const bool is_required = newest() < checkpoint_wanted_;
-  const bool is_crowded = writing_.total() >= memory_.plan().writing_bytes;
+  // A backup holds each partition until its checkpoint begins, so those do not take turns if all
+  // fit in memory.
+  const bool is_crowded =
+      writing_.total() >= memory_.plan().writing_bytes && !(is_required && has_room_to_rewrite());
   if (writer_) {
     // No value is evicted until it is written.
     if (is_large || is_required || is_crowded || memory_.available_to(state_.id) == 0) {

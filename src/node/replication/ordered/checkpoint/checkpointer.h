@@ -87,7 +87,7 @@ class Checkpointer {
   // In every iteration. If it is off, or a checkpoint is needed soon, a rewrite is abandoned.
   void allow_rewrites(bool on);
   Rewrite& rewrite() { return rewrite_; }
-  bool is_rewrite_urgent() const { return replay_.total() >= memory_.plan().replay_bytes; }
+  bool is_rewrite_urgent() const { return has_skipped_too_much(125); }
   // Begins a checkpoint or a rewrite if one is due and `allowed`. The keys must not be locked.
   void begin_if_due(bool allowed, Now now);
   // Of the checkpoint in progress; null if there is none.
@@ -120,6 +120,7 @@ class Checkpointer {
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
   bool has_room_to_rewrite() const;
+  bool has_skipped_too_much(std::uint64_t percent) const;
   bool can_rewrite();
   bool prefers_rewrite(Now now);
 

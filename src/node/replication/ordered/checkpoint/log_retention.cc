@@ -49,13 +49,17 @@ void LogRetention::trim_log_cache(raft::Raft& raft) {
 }
 
 std::optional<raft::Compacted> LogRetention::compact(Index durable, store::Batch& batch) {
-  const auto factor = runtime_.now().mono < transfer_until_ ? kTransferLogFactor : 1;
-  const auto keep = disk_.is_low() ? 0 : factor * runtime_.options().log_keep_bytes;
+  const bool has_transfer = runtime_.now().mono < transfer_until_;
+  const auto usual = runtime_.options().log_keep_bytes;
+  const auto keep = disk_.is_low() ? 0
+                    : has_transfer ? snapshot_lag_ + kTransferLogFactor * usual
+                                   : usual;
   std::size_t cut = 0;
-  for (std::size_t i = 1; i < marks_.size(); ++i) {
-    if ((marks_[i].applied <= durable || KVORUM_MUTANT(kTruncateEarly)) &&
-        log_bytes_ - marks_[i].log_bytes >= keep) {
-      cut = i;
+  for (std::size_t i = 0; i < marks_.size(); ++i) {
+    if (marks_[i].applied <= durable || KVORUM_MUTANT(kTruncateEarly)) {
+      const auto behind = log_bytes_ - marks_[i].log_bytes;
+      cut = behind >= keep ? i : cut;
+      snapshot_lag_ = has_transfer ? snapshot_lag_ : behind;
     }
   }
   if (cut == 0) {

@@ -57,7 +57,8 @@ class LogRetention {
   const AppliedState& state_;
   std::deque<Mark> marks_;
   Instant transfer_until_ = Instant::min();
-  std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start
+  std::uint64_t snapshot_lag_ = 0;  // the log behind the durable checkpoint when the transfer began
+  std::uint64_t log_bytes_ = 0;     // of the applied entries, including those found at the start
   SharedTotal::Part log_cache_{memory_.log_cache()};
 };
 
