@@ -139,6 +139,17 @@ function adopt(cluster, id, theirs) {
   }
 }
 
+// What remains of a problem of absent nodes if only these are down.
+/** @type {(problem: Problem, nodes: number[]) => Problem} */
+function narrowed(problem, nodes) {
+  const [names, verb] = nodes.length > 1 ? [`s ${nodes.join(", ")}`, "are"] : [` ${nodes}`, "is"];
+  const restart = problem.remedy.match(/ In a local cluster, [^.]*\./)?.[0] ?? "";
+  return {
+    ...problem, nodes, cause: `Node${names} ${verb} down or unreachable.`,
+    remedy: `Start node${names}, or repair the network.${restart.replace(/\d+/g, `${nodes[0]}`)}`,
+  };
+}
+
 // A node takes an isolated node for dead, because the fault is stored at the isolated one.
 /** @type {(health: Health, theirs: Health) => void} */
 function adoptHealth(health, theirs) {
@@ -149,14 +160,13 @@ function adoptHealth(health, theirs) {
     return;
   }
   node.state = "unreachable";
-  /** @type {(id: number) => boolean} */
-  const isDown = (id) => health.nodes.some((one) => one.id === id && one.state === "down");
   health.problems = health.problems.flatMap((problem) => {
     if (!ABSENCES.includes(problem.kind) || !problem.nodes.includes(node.id)) {
       return problem;
     }
     const explained = { ...fault, severity: problem.severity, effect: problem.effect };
-    return problem.nodes.some(isDown) ? [{ ...explained, effect: "" }, problem] : explained;
+    const down = problem.nodes.filter((id) => id !== node.id);
+    return down.length > 0 ? [{ ...explained, effect: "" }, narrowed(problem, down)] : explained;
   });
 }
 

@@ -168,11 +168,15 @@ function hint(cluster) {
 export const isIsolated = (cluster, id) => cluster.nodes.every((other) => other.id === id ||
   rulesOf(cluster, id, other.id).some((rule) => rule[0] === "cut" && !rule.includes("oneway")));
 
+// A rule is stored at the node that it names first. The isolated one could not report it.
 /** @type {(cluster: Cluster, node: ClusterNode) => HTMLElement} */
 function isolationButton(cluster, { id }) {
-  const [name, fault] = isIsolated(cluster, id) ? ["Reconnect", "heal"] : ["Isolate", "cut"];
+  const cuts = cluster.nodes.filter((other) => other.id !== id)
+    .map((other) => `cut ${other.id} ${id}`);
+  const [name, faults] = isIsolated(cluster, id) ? ["Reconnect", [`heal ${id} *`]]
+    : ["Isolate", cuts];
   return html("button", {
-    type: "button", "data-fault": `${fault} ${id} *`, "aria-label": `${name} node ${id}`,
+    type: "button", "data-faults": faults.join(), "aria-label": `${name} node ${id}`,
   }, `${name} ${id}`);
 }
 
@@ -224,7 +228,7 @@ export function bindLinks() {
   keyspaceChoice.addEventListener("change", () => showLinks(shown));
   byId("map").addEventListener("click", select);
   byId("map").addEventListener("keydown", select);
-  onButton("isolation", ({ fault }) => inject(fault));
+  onButton("isolation", ({ faults }) => inject(...faults.split(",")));
   byId("cut").addEventListener("click", () => inject(`cut ${selected}`));
   byId("heal").addEventListener("click", () => inject(`heal ${selected}`));
   byId("link-form").addEventListener("submit", (event) => {

@@ -306,11 +306,11 @@ class SharedConnection(HttpTest):
     nodes = 1
 
     def statuses(self, sock, *requests):
-        """Pipelines a PUT for each (user, query, body)."""
+        """Pipelines a PUT for each (user, target, body)."""
         sock.sendall("".join(
-            f"PUT /v1/kv/k?{query} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n"
+            f"PUT /v1/{target} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n"
             + (f"Authorization: Bearer {user}:pw\r\n" if user else "") + f"\r\n{body}"
-            for user, query, body in requests).encode())
+            for user, target, body in requests).encode())
         received = b""
         while len(found := re.findall(rb"HTTP/1.1 (\d+) ", received)) < len(requests):
             part = sock.recv(65536)
@@ -323,11 +323,12 @@ class SharedConnection(HttpTest):
         self.cluster.ask(1, "ACL", "SETUSER", "bob", "on", ">pw", "~*", "+set")
         self.cluster.ask(1, "ACL", "SETUSER", "default", ">pw")
         sock = self.raw(1)
-        ann = ("ann", "keyspace=fast&level=session", "v")
+        ann = ("ann", "kv/k?keyspace=fast&level=session", "v")
+        nobody = (None, "kv/k", "v")
         for body in ("short", "long" * 100000):
-            self.assertEqual(self.statuses(sock, ann, ("bob", "", body)), [204, 204])
-            self.assertEqual(self.statuses(sock, ann, (None, "", "v")), [204, 401])
-            self.assertEqual(self.statuses(sock, ("bob", "", body), (None, "", "v")), [204, 401])
+            self.assertEqual(self.statuses(sock, ann, ("bob", "kv/k", body)), [204, 204])
+            self.assertEqual(self.statuses(sock, ann, nobody), [204, 401])
+            self.assertEqual(self.statuses(sock, ("bob", "kv/k", body), nobody), [204, 401])
 
     def test_pipelined_requests_find_a_keyspace_that_was_made_again(self):
         sock = self.raw(1)
@@ -335,10 +336,18 @@ class SharedConnection(HttpTest):
             self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "again")
             wait_for(lambda: self.ask(1, "PUT", "/v1/kv/k?keyspace=again", b"").status == 204,
                      "the keyspace")
-            puts = [(None, "keyspace=again", str(i)) for i in range(5)]
-            self.assertEqual(self.statuses(sock, *puts), [204] * 5)
+            slow = (None, "policies/prefixes?keyspace=main&prefix=p&level=prefix", "")
+            puts = [(None, "kv/k?keyspace=again", str(i)) for i in range(5)]
+            self.assertEqual(self.statuses(sock, slow, *puts), [204] * 6)
             self.assertEqual(self.ask(1, "GET", "/v1/kv/k?keyspace=again").body, b"4")
             self.cluster.ask(1, "KV.KEYSPACE", "DROP", "again")
+
+    def test_a_write_misses_the_keyspace_that_has_taken_over_the_number(self):
+        sock = self.raw(1)
+        for name, status in (("first", 204), ("second", 404)):
+            self.cluster.ask(1, "KV.KEYSPACE", "CREATE", name, "id=9")
+            self.assertEqual(self.statuses(sock, (None, "kv/k?keyspace=first", "v")), [status])
+            self.cluster.ask(1, "KV.KEYSPACE", "DROP", name)
 
 
 class Leaderless(HttpTest):

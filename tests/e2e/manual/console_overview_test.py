@@ -68,6 +68,27 @@ class Overview(ConsoleTest):
         self.expect("#problems .remedy", *["Run KV.FAULT heal"] * 2)
         self.shoot("overview-isolated")
 
+    def test_only_the_dead_node_is_to_be_started_if_another_is_isolated(self):
+        self.open(tab=None)
+        self.cluster.kill(3)
+        self.cluster.ask(2, "KV.FAULT", "cut", 2, "*")
+        self.expect("#problems .remedy", "Run KV.FAULT heal",
+                    "^[^2]*Start node 3, [^2]*cluster restart 3[^2]*$")
+
+    def test_a_page_without_access_to_the_other_nodes_knows_whom_it_has_isolated(self):
+        self.open()
+        self.driver.execute_script("""
+            const original = window.fetch;
+            window.fetch = (url, options) => (String(url).startsWith("http")
+              ? Promise.reject(new TypeError("offline")) : original(url, options));""")
+        self.click("[aria-label='Isolate node 2']")
+        self.expect("#isolation button", "Isolate 1", "Reconnect 2", "Isolate 3")
+        self.click("[aria-label='Isolate node 3']")
+        self.expect("#health", "unavailable")
+        self.expect("#problems .remedy", "^What to do: Run KV.FAULT heal")
+        self.click("#heal-all")
+        self.expect("#health", "healthy")
+
     def test_slow_requests_show_arguments_only_to_those_who_may_see_them(self):
         self.cluster.ask(1, "ACL", "SETUSER", "viewer", "on", ">two", "+info", "+kv.status")
         self.open(tab=None)
