@@ -110,6 +110,18 @@ const STALENESSES = [
 ];
 
 /**
+ * Adds an element whose text marks code with backticks.
+ * @param {HTMLElement} parent
+ * @param {"a" | "span" | "li"} tag
+ * @param {string} text
+ */
+function addProse(parent, tag, text) {
+  const element = add(parent, tag);
+  text.split("`").forEach((part, i) => add(element, i % 2 ? "code" : "span", part));
+  return element;
+}
+
+/**
  * Adds the text, as a link if a run that shows the violation was kept.
  * @param {HTMLElement} parent
  * @param {string} text
@@ -118,7 +130,7 @@ const STALENESSES = [
  */
 function addKeptLink(parent, text, level, model) {
   const kept = comparison.kept.find((run) => run.level === level && run.model === model);
-  const element = add(parent, kept ? "a" : "span", text);
+  const element = addProse(parent, kept ? "a" : "span", text);
   if (!kept) return;
   element.href = `${encodeURIComponent(kept.folder)}/report.html`;
   element.title = `Report of the run with seed ${kept.seed}`;
@@ -175,7 +187,7 @@ function addMeasurements(row, result) {
 }
 
 function showSummary() {
-  for (const note of comparison.notes) add($("notes"), "li", note);
+  for (const note of comparison.notes) addProse($("notes"), "li", note);
   const head = add(add($("summary"), "thead"), "tr"), body = add($("summary"), "tbody");
   for (const title of ["Level", ...COLUMNS.map((column) => column.title), "Verdict"]) {
     add(head, "th", title);
@@ -263,7 +275,7 @@ choose_theme();
 say($("title"), `${comparison.name}: consistency levels compared`);
 say($("conditions"), comparison.conditions.replace(`${comparison.name}: `, ""));
 if (comparison.invariant) showApplication();
-for (const sentence of comparison.clients) add($("clients"), "li", sentence);
+for (const sentence of comparison.clients) addProse($("clients"), "li", sentence);
 say($("faults-tried"), `Faults tried: ${comparison.faults_tried}.`);
 showSummary();
 showDetails();
