@@ -37,6 +37,12 @@ inline bool flushes_absent_keys(const Command& command) { return predates_versio
 // SETBIT and BITFIELD count as a change of the key even if they leave it as it was.
 inline bool rewrites_unchanged_bits(const Command& command) { return predates_version7(command); }
 
+// Expiry.
+
+// A run is applied even if its entry has left hash fields that are due. Now it is refused, and its
+// node sends it again.
+inline bool overtakes_due_fields(const RunHead& head) { return head.version < 21; }
+
 // Change feeds.
 
 // A group whose position is not the ID of an entry gets -GAP, and so does one that is set to 0

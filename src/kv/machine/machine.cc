@@ -115,6 +115,7 @@ std::uint64_t Machine::State::next_of(ClientId client) const {
 void Machine::State::apply_runs(ByteView payload, Index index, Observer& observer) {
   Reader reader(payload);
   std::size_t position = 0;
+  const bool has_due_fields = table.expiring_hashes().is_due(log_time);
   while (!reader.rest().empty()) {
     const auto head = decode_run_head(reader);
     if (!head) {
@@ -126,7 +127,8 @@ void Machine::State::apply_runs(ByteView payload, Index index, Observer& observe
     cluster_version = std::max(cluster_version, head->version);
     const auto body = reader.take(head->bytes);
     const bool fits = head->count <= kMaxEntryCommands - position;
-    if (!fits || !prepare(body, head->count)) {
+    const bool is_early = has_due_fields && !legacy::overtakes_due_fields(*head);
+    if (!fits || is_early || !prepare(body, head->count)) {
       observer.refused(head->client, next_of(head->client));
       continue;
     }

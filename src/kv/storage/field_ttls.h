@@ -24,7 +24,7 @@ struct Spot;
 // The latest deadline that an RDB file can hold.
 inline constexpr std::int64_t kMaxFieldDeadlineMs = (std::int64_t{1} << 48) - 1;
 // Each log entry removes at most this many fields, which limits the cold data that it needs.
-// Replicas must agree on it.
+// Replicas must agree on it. An entry that leaves due fields applies no commands.
 inline constexpr std::size_t kMaxFieldsExpiredPerEntry = 8192;
 
 class FieldTtls {
@@ -51,8 +51,8 @@ class FieldTtls {
 
 // Removes the fields that are due, before the commands of an entry run.
 void expire_fields(Table& table, WallMs now, Version version);
-// Removes those of these fields that are overdue because of that limit, so that a write never acts
-// on one. Returns whether there were any.
+// For legacy::overtakes_due_fields(): removes those of these fields that are still due, so that a
+// write never acts on one. Returns whether there were any.
 bool expire_named_fields(Table& table, const Spot& spot, std::span<const ByteView> names,
                          WallMs now, Version version);
 

@@ -95,17 +95,20 @@ class BatchEvaluation {
     state_.table.deletions().begin_entry(index_);
     state_.close_idle_clients();
     const auto next = state_.next_of(head.client);
-    if (head.first_seq > next) {  // applying this head tells the sender of the gap
-      begin_entry();
+    const bool has_gap = head.first_seq > next;
+    const auto commands =
+        has_gap ? std::vector<Command>() : decode_from(next, head, reader.take(head.bytes));
+    if (!has_gap && commands.empty()) {
+      return result;
+    }
+    begin_entry();
+    closed_ = state_.table.expiring_hashes().is_due(state_.log_time) &&
+              !legacy::overtakes_due_fields(head);
+    if (has_gap || closed_) {  // applying this head tells the sender to send the run again
       head.count = head.bytes = 0;
       encode(head, result.payload);
       return result;
     }
-    const auto commands = decode_from(next, head, reader.take(head.bytes));
-    if (commands.empty()) {
-      return result;
-    }
-    begin_entry();
     // If fewer commands than these get into the entry, the batch ends with it.
     head.count = static_cast<std::uint32_t>(commands.size());
     const auto first = versions_.begin_run(head, LogPosition::at(index_, 0), state_.log_time);

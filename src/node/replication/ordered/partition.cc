@@ -447,7 +447,12 @@ void Partition::propose_expiry(Now now) {
   if (has_key_due_by(now.mono) && group_.raft().role() == raft::Role::kLeader &&
       group_.raft().commit() == group_.raft().last_index() && applier_.backlog().empty() &&
       !integrity_.quarantined()) {
-    group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));
+    // Writes wait while an entry has left due hash fields, so a round trip removes more of them.
+    constexpr int kEntriesForBacklog = 8;
+    const bool has_backlog = machine().next_deadline() <= machine().log_time();
+    for (int left = has_backlog ? kEntriesForBacklog : 1; left > 0; --left) {
+      group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));
+    }
   }
 }
 

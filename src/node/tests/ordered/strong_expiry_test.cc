@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
+#include "kv/storage/field_ttls.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::strong_expiry_test {
@@ -41,6 +43,39 @@ TEST(StrongExpiry, AReadWaitsForTheEntryThatExpiresItsKey) {
       hold_disks(cluster, false);
       ASSERT_TRUE(cluster.run_until([&] { return client.count() > before; }));
       EXPECT_EQ(client.last(), expected) << read << " at node " << at;
+    }
+  }
+}
+
+TEST(StrongExpiry, NoCommandRunsWhileMoreFieldsAreDueThanAnEntryRemoves) {
+  constexpr auto kFields = 3 * kv::kMaxFieldsExpiredPerEntry;
+  auto fill = fmt::format("HSETEX h PX 1000 FIELDS {}", kFields);
+  for (std::size_t i = 0; i < kFields; ++i) {
+    fill += fmt::format(" f{} v", i);
+  }
+  TestCluster cluster(3);
+  const auto leader = cluster.wait_leader();
+  const std::pair<std::vector<std::string>, std::string> cases[] = {
+      {{"SET k v", "HLEN h"}, "0"},
+      {{"EVAL return(redis.call('HLEN','h')) 0"}, "0"},
+      {{"MULTI", "SET k v", "HLEN h", "EXISTS h", "EXEC"}, "[OK 0 0]"},
+      {{"SET h v NX"}, "OK"}};
+  for (const auto at : {leader, leader % 3 + 1}) {
+    TestClient client(cluster, at, "main");
+    for (const auto& [commands, expected] : cases) {
+      client.ask("DEL h");
+      ASSERT_EQ(client.ask(fill), "1");
+      cluster.run_for(900ms);
+      hold_disks(cluster, true);
+      cluster.run_for(150ms);
+      const auto replies = client.count() + commands.size();
+      for (const auto& command : commands) {
+        client.send(command);
+      }
+      cluster.run_for(20ms);
+      hold_disks(cluster, false);
+      ASSERT_TRUE(cluster.run_until([&] { return client.count() == replies; }));
+      EXPECT_EQ(client.last(), expected) << commands.back() << " at node " << at;
     }
   }
 }
