@@ -37,16 +37,15 @@ class Policies(ClusterTest):
                               ("KV.ADVISE", "[RESET]")):
             self.assertIn(form, self.cluster.ask(1, command, "HELP"))
 
-    def test_the_shell_says_what_became_of_a_final_star(self):
+    def test_the_shell_warns_of_a_literal_star(self):
         def shell(*command):
             done = run("cli", "-p", self.cluster.port(2), "KV.POLICY", *command)
             return done.stdout + done.stderr
 
-        self.assertRegex(shell("SET", "main", "cache:lock:*", "linearizable"),
-                         '^OK\nnote: the policy is stored as "cache:lock:"')
+        self.assertEqual(shell("SET", "main", "cache:lock:*", "linearizable"), "OK\n")
         self.assertEqual(shell("DEL", "main", "cache:lock:*"), "(integer) 1\n")
         self.assertNotIn("warning", shell("LIST"))
-        self.assertRegex(shell("SET", "main", "page:*", "prefix"), "^OK\nwarning: .* is literal")
+        self.assertEqual(shell("SET", "main", "page:**", "prefix"), "OK\n")
         self.assertRegex(shell("LIST"), r"warning: .*page:\*.* is literal")
         self.assertEqual(shell("SET", "main", "page:", "prefix"), "OK\n")
 

@@ -113,8 +113,7 @@ LineResult CliSession::run_remote(std::span<const ByteView> args, const std::str
     const auto table = options_.tables ? format_map_table(args, *reply) : std::nullopt;
     return table ? *table : format_reply(*reply, style);
   });
-  for (const auto& hint :
-       reply ? policy_hints(args, *reply, sender_) : std::vector<std::string>()) {
+  for (const auto& hint : reply ? policy_hints(args, *reply) : std::vector<std::string>()) {
     say(where + hint);
   }
   return result;

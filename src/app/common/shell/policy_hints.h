@@ -1,16 +1,15 @@
-// What the shell adds to the replies of KV.POLICY about prefixes that end with a *.
+// What the shell adds to the reply of KV.POLICY LIST about prefixes that end with a *.
 #pragma once
 
 #include <span>
 #include <string>
 #include <vector>
 
-#include "app/common/shell/cli_sender.h"
+#include "client/client.h"
 
 namespace kvorum::app {
 
-// Lines for standard error; none for other commands. After a SET, it asks the node what was stored.
-std::vector<std::string> policy_hints(std::span<const ByteView> args, const wire::Reply& reply,
-                                      CliSender& sender);
+// Lines for standard error; none for other commands.
+std::vector<std::string> policy_hints(std::span<const ByteView> args, const wire::Reply& reply);
 
 }  // namespace kvorum::app

@@ -130,6 +130,8 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
 
 Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
                                       ByteView level_name) const {
+  const auto written = prefix;
+  prefix.remove_suffix(prefix.ends_with('*') ? 1 : 0);  // it is meant as a wildcard
   if (prefix.empty()) {
     return fail(ErrorCode::kGeneric,
                 "the prefix is empty; KV.KEYSPACE ALTER {} level= sets the level of all keys",
@@ -144,30 +146,20 @@ Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
     return tl::unexpected(met.error());
   }
   const auto before = keyspace;
-  // A final * is meant as a wildcard. Earlier releases took it literally, so it stays where a
-  // script that was written for them would otherwise weaken reads.
-  auto stored = prefix;
-  if (prefix.size() > 1 && prefix.ends_with('*')) {
-    const auto stem = prefix.substr(0, prefix.size() - 1);
-    auto widened = before;
-    widened.prefixes.set(stem, *level);
-    if (!may_weaken(before, widened, stem)) {
-      keyspace.prefixes.erase(prefix);
-      stored = stem;
-    }
-  }
-  keyspace.prefixes.set(stored, *level);
+  keyspace.prefixes.erase(written);  // earlier releases may have stored it with the *
+  keyspace.prefixes.set(prefix, *level);
   return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
                                std::max(level->w, level->r))
       .map([&] {
-        return may_strengthen(before, keyspace, stored) || may_strengthen(before, keyspace, prefix);
+        return may_strengthen(before, keyspace, prefix) ||
+               may_strengthen(before, keyspace, written);
       });
 }
 
 bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
   const auto before = keyspace;
   deleted_ = keyspace.prefixes.erase(prefix);
-  if (!deleted_ && prefix.ends_with('*')) {  // set_prefix() may have dropped it
+  if (!deleted_ && prefix.ends_with('*')) {  // set_prefix() drops it
     prefix.remove_suffix(1);
     deleted_ = keyspace.prefixes.erase(prefix);
   }
@@ -180,15 +172,6 @@ bool PolicyChange::may_strengthen(const Keyspace& before, const Keyspace& after,
                              [](const Result<Level>& earlier, const Result<Level>& later) {
                                // A refusal is never too weak.
                                return !earlier || (later && covers(*earlier, *later));
-                             });
-}
-
-bool PolicyChange::may_weaken(const Keyspace& before, const Keyspace& after,
-                              ByteView prefix) const {
-  return !std::ranges::equal(levels_under(before, prefix), levels_under(after, prefix),
-                             [](const Result<Level>& earlier, const Result<Level>& later) {
-                               // A refused request had no level to lose.
-                               return !earlier || (later && covers(*later, *earlier));
                              });
 }
 

@@ -43,8 +43,6 @@ class PolicyChange final : public MetadataChange {
   bool delete_prefix(Keyspace& keyspace, ByteView prefix);
   // Whether a key with this prefix may get a guarantee in `after` that it lacks in `before`.
   bool may_strengthen(const Keyspace& before, const Keyspace& after, ByteView prefix) const;
-  // Whether it may lose one that it has in `before`.
-  bool may_weaken(const Keyspace& before, const Keyspace& after, ByteView prefix) const;
   // What such a key gets: for reads and for writes, without a user's level and with each user's.
   std::vector<Result<Level>> levels_under(const Keyspace& keyspace, ByteView prefix) const;
   // What a read at `level` gets, or without one a read at the keyspace's default.

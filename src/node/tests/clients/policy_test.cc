@@ -62,7 +62,7 @@ TEST_F(Policies, ApplyInOrderOfPrecedenceToOpenConnections) {
   EXPECT_EQ(get("a:b:c"), "linearizable cluster");
 }
 
-TEST_F(Policies, AFinalStarIsDroppedIfThatWeakensNoKey) {
+TEST_F(Policies, AFinalStarIsDropped) {
   change("KV.KEYSPACE ALTER main level=prefix");
   TestClient client(cluster, 2, "main");
   for (int run = 0; run < 2; ++run) {
@@ -80,39 +80,28 @@ TEST_F(Policies, AFinalStarIsDroppedIfThatWeakensNoKey) {
   EXPECT_EQ(level_and_source(leaderless, "SET safe:a 1"), "w=3,r=3 prefix");
 }
 
-TEST_F(Policies, AStarStaysLiteralIfAnyKeyWouldLoseAGuarantee) {
+TEST_F(Policies, AFinalStarIsDroppedFromAWeakerPolicyToo) {
   TestClient client(cluster, 2, "main");
   change("KV.POLICY SET main cache:* prefix");
+  EXPECT_EQ(level_and_source(client, "GET cache:1"), "prefix prefix");
+  EXPECT_THAT(cluster.ask(1, "KV.POLICY SET main * prefix"), HasSubstr("the prefix is empty"));
+  EXPECT_EQ(level_and_source(client, "GET other"), "linearizable cluster");
+}
+
+TEST_F(Policies, AStoredStarStaysLiteralUntilThePolicyIsSetAgain) {
+  TestClient client(cluster, 2, "main");
+  change("KV.POLICY SET main cache:** prefix");
   EXPECT_EQ(level_and_source(client, "GET cache:1"), "linearizable cluster");
   EXPECT_EQ(level_and_source(client, "GET cache:*1"), "prefix prefix");
   EXPECT_THAT(cluster.ask(2, "KV.STATUS"), AllOf(HasSubstr("literal *"), Not(HasSubstr("cache:"))));
-
-  // The stored policy keeps its meaning until it is set again.
-  change("KV.KEYSPACE ALTER main level=prefix");
-  EXPECT_EQ(level_and_source(client, "GET cache:1"), "prefix keyspace");
   change("KV.POLICY SET main cache:* sequential");
   EXPECT_EQ(level_and_source(client, "GET cache:*1"), "sequential prefix");
   EXPECT_THAT(cluster.ask(2, "KV.STATUS"), Not(HasSubstr("literal *")));
-
-  // Weaker than the same prefix, not comparable with a shorter one, and weaker than a user's level.
-  change("KV.POLICY SET main cache:* prefix");
-  change("KV.POLICY SET main cache:a:* bounded:1s");
-  EXPECT_EQ(level_and_source(client, "GET cache:a:1"), "sequential prefix");
-  change("ACL SETUSER bank level=linearizable");
-  change("KV.POLICY SET main user:* sequential");
-  EXPECT_EQ(level_and_source(client, "GET user:1"), "prefix keyspace");
-  change("KV.POLICY SET main * linearizable");
-  EXPECT_EQ(level_and_source(client, "GET other"), "prefix keyspace");
-
-  change("KV.KEYSPACE ALTER fast level=quorum");
-  change("KV.POLICY SET fast a:* w=3,r=1");
-  TestClient leaderless(cluster, 1);
-  EXPECT_EQ(level_and_source(leaderless, "GET a:1"), "w=2,r=2 keyspace");
 }
 
 TEST_F(Policies, DelPrefersALiteralStar) {
   change("KV.POLICY SET main cache: sequential");
-  change("KV.POLICY SET main cache:* prefix");
+  change("KV.POLICY SET main cache:** prefix");
   EXPECT_EQ(cluster.ask(1, "KV.POLICY DEL main cache:*"), "1");
   EXPECT_THAT(cluster.ask(1, "KV.POLICY LIST"), AllOf(HasSubstr("cache:"), Not(HasSubstr("*"))));
 }
