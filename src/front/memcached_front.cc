@@ -184,7 +184,11 @@ Front::Status MemcachedFront::ask_key() {
   }
   keys_left_ = before || !last;
   Owed owed{before ? Owed::Kind::kBeforeGet : Owed::Kind::kGet, false, last, unique, Bytes(key)};
-  if (touches && request.lifetime_s < 0) {
+  if (before) {
+    const auto seconds = request.lifetime_s;
+    deletes_ = seconds < 0 || (seconds > kLongestLifetime_s && seconds <= options_.unix_time_s());
+  }
+  if (touches && deletes_) {
     // GETEX deletes the key, so the flags are read first. The value comes from GETEX, so that only
     // one of several clients receives it.
     owed.kind = before ? Owed::Kind::kFlags : Owed::Kind::kExpiring;

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <initializer_list>
 #include <optional>
 #include <string>
@@ -26,6 +27,7 @@ struct MemcachedOptions {
   MemcachedLimits limits;
   std::size_t request_bytes = std::size_t{64} << 20;  // of one request to the node
   std::string version;                                // of the server
+  std::function<std::int64_t()> unix_time_s = [] { return std::int64_t{0}; };
 };
 
 class MemcachedFront final : public Front {
@@ -73,7 +75,7 @@ class MemcachedFront final : public Front {
       kGet,
       kBeforeGet,
       kFlags,     // the read before a kExpiring
-      kExpiring,  // the GETEX of a gat with a negative TTL
+      kExpiring,  // the GETEX of a gat whose lifetime is over
       kStore,
       kDelete,
       kTouch,
@@ -154,6 +156,7 @@ class MemcachedFront final : public Front {
   std::size_t next_key_ = 0;                    // of the parsed get's
   bool keys_left_ = false;                      // it is to be asked for
   bool touched_ = false;                        // by gat, which asks twice
+  bool deletes_ = false;                        // that gat, for its current key
   bool get_failed_ = false;                     // its answer has ended with an error
   Reply flags_{ScalarReplies::Kind::kNil, {}};  // the tag and version from the last kFlags
   std::optional<Change> change_;

@@ -172,6 +172,11 @@ class Memcached(FrontsTest):
             self.assertEqual(self.memcached(2, b"set once 5 0 " + item, b"gat -1 once once\r\n"),
                              b"STORED\r\nVALUE once 5 " + item + b"END\r\n")
 
+    def test_gat_with_a_past_time_returns_the_value_once(self):
+        self.assertEqual(self.memcached(2, b"set past 5 0 1\r\nv\r\n",
+                                        b"gat 1000000000 past past\r\n"),
+                         b"STORED\r\nVALUE past 5 1\r\nv\r\nEND\r\n")
+
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(

@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include <ctime>
 #include <memory>
 
 #include "app/common/version.h"
@@ -18,6 +19,7 @@ front::Factory memcached(const wire::RequestLimits& limits) {
   options.limits.drain_bytes = limits.drain_bytes;
   options.request_bytes = limits.request_bytes;
   options.version = kVersion;
+  options.unix_time_s = [] { return std::int64_t{std::time(nullptr)}; };
   return [options](Bytes& out) { return std::make_unique<front::MemcachedFront>(options, out); };
 }
 
