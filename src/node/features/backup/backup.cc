@@ -252,10 +252,20 @@ Result<void> Backup::read_leaderless() {
 }
 
 void Backup::end_file() {
-  for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
-    format_ == Format::kRdb ? put_rdb_warning(text, piece_)
-                            : encoder_.add(BackupWarning{text}, piece_);
-    time_.reset();
+  if (leaderless_) {
+    for (const auto& text : leaderless_->warnings(true)) {
+      format_ == Format::kRdb ? put_rdb_warning(text, piece_)
+                              : encoder_.add(BackupWarning{text}, piece_);
+      time_.reset();
+    }
+    for (const auto& warning : leaderless_->warnings(false)) {
+      const auto text = warning + ". The keyspace is empty at the other nodes";
+      if (format_ == Format::kRdb) {
+        rdb::put_property(piece_, rdb::kNoteProperty, text);
+      } else if (deps_.cluster.version.allows(kBackupNotesSince)) {
+        encoder_.add(BackupNote{text}, piece_);
+      }
+    }
   }
   for (const auto& name : rdb_.probed()) {
     if (leaderless_ && leaderless_->may_have_keys(name)) {

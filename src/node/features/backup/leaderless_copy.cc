@@ -269,10 +269,10 @@ void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, ByteVie
   missing_.try_emplace({keyspace.name, node}, reason);
 }
 
-std::vector<std::string> LeaderlessCopy::warnings() const {
+std::vector<std::string> LeaderlessCopy::warnings(bool with_keys) const {
   std::vector<std::string> texts;
   for (const auto& [replica, reason] : missing_) {
-    if (!without_quorum_.contains(replica.first) || !may_have_keys(replica.first)) {
+    if (!without_quorum_.contains(replica.first) || may_have_keys(replica.first) != with_keys) {
       continue;
     }
     texts.push_back(fmt::format("keyspace '{}' may lack writes that only node {} had: {}",
