@@ -50,7 +50,7 @@ class SlowLink : public testing::TestWithParam<Conflict> {
   }
 
   static std::size_t bytes_of(const Message& message) {
-    return size_of(message) + message.command.size();
+    return dynamo::size_of(message) + message.command.size();
   }
 
   // At 1 MB/s, shared by all replicas.
