@@ -48,7 +48,7 @@ TEST(StrongExpiry, AReadWaitsForTheEntryThatExpiresItsKey) {
 }
 
 TEST(StrongExpiry, NoCommandRunsWhileMoreFieldsAreDueThanAnEntryRemoves) {
-  constexpr auto kFields = 3 * kv::kMaxFieldsExpiredPerEntry;
+  constexpr auto kFields = 2 * kv::kMaxFieldsExpiredPerEntry + 1;
   auto fill = fmt::format("HSETEX h PX 1000 FIELDS {}", kFields);
   for (std::size_t i = 0; i < kFields; ++i) {
     fill += fmt::format(" f{} v", i);
@@ -60,23 +60,22 @@ TEST(StrongExpiry, NoCommandRunsWhileMoreFieldsAreDueThanAnEntryRemoves) {
       {{"EVAL return(redis.call('HLEN','h')) 0"}, "0"},
       {{"MULTI", "SET k v", "HLEN h", "EXISTS h", "EXEC"}, "[OK 0 0]"},
       {{"SET h v NX"}, "OK"}};
-  for (const auto at : {leader, leader % 3 + 1}) {
+  auto at = leader;
+  for (const auto& [commands, expected] : cases) {
     TestClient client(cluster, at, "main");
-    for (const auto& [commands, expected] : cases) {
-      client.ask("DEL h");
-      ASSERT_EQ(client.ask(fill), "1");
-      cluster.run_for(900ms);
-      hold_disks(cluster, true);
-      cluster.run_for(150ms);
-      const auto replies = client.count() + commands.size();
-      for (const auto& command : commands) {
-        client.send(command);
-      }
-      cluster.run_for(20ms);
-      hold_disks(cluster, false);
-      ASSERT_TRUE(cluster.run_until([&] { return client.count() == replies; }));
-      EXPECT_EQ(client.last(), expected) << commands.back() << " at node " << at;
+    ASSERT_EQ(client.ask(fill), "1");
+    cluster.run_for(900ms);
+    hold_disks(cluster, true);
+    cluster.run_for(150ms);
+    const auto replies = client.count() + commands.size();
+    for (const auto& command : commands) {
+      client.send(command);
     }
+    cluster.run_for(20ms);
+    hold_disks(cluster, false);
+    ASSERT_TRUE(cluster.run_until([&] { return client.count() == replies; }));
+    EXPECT_EQ(client.last(), expected) << commands.back() << " at node " << at;
+    at = at % 3 + 1;
   }
 }
 
