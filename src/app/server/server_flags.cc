@@ -98,7 +98,7 @@ CLI::Option* add_course_arguments(CLI::App* server) {
         [server, flag](const std::string& word) { server->get_option(flag)->add_result(word); },
         description);
   };
-  auto* id = add("id", "--node",
+  auto* id = add("ID", "--node",
                  "Short for --node ID --links FILE, where FILE is ./config.json if that exists, "
                  "and otherwise ./config");
   add("consistency", "--level", "Short for --level");
