@@ -5,7 +5,6 @@
 #include <iterator>
 #include <sstream>
 
-#include "importer/replay/deadlines.h"
 #include "importer/replay/splitting.h"
 #include "importer/replay/translation.h"
 #include "importer/source/aof_reader.h"
@@ -203,18 +202,6 @@ TEST(ImportTranslation, WhatHasNoEquivalentStaysAsItIs) {
                            "XADD s DELREF MAXLEN 1 1-1 f v", "HGETDEL h", "INCR n"}) {
     EXPECT_EQ(translated(line), line);
   }
-}
-
-TEST(PostponedDeadlines, KeysOutliveEveryLagThatIsNotReported) {
-  constexpr std::int64_t kStart = 1'800'000'000'000;
-  constexpr std::int64_t kDay = 86'400'000;
-  PostponedDeadlines postponed(kStart);
-  EXPECT_EQ(postponed.postpone(0, kStart + 5), kStart + 5 + kDay);
-  EXPECT_EQ(postponed.postpone(0, -1), kStart + kDay);
-  EXPECT_EQ(postponed.postpone_field(0, 7), kStart + kDay);
-  EXPECT_EQ(postponed.postpone(0, INT64_MAX), INT64_MAX);
-  EXPECT_FALSE(PostponedDeadlines::may_have_lapsed(kStart, kStart + kDay / 4));
-  EXPECT_TRUE(PostponedDeadlines::may_have_lapsed(kStart, kStart + kDay - 1));
 }
 
 }  // namespace

@@ -28,8 +28,8 @@ namespace {
 constexpr ByteView kStartOver = "Run the import again with --replace.";
 
 constexpr const char* kPostponementNotice =
-    "Until the import ends, the target's TTLs are a day too long. If it is killed, run it again "
-    "with --replace.";
+    "Until the import ends, the target's keys do not expire, and their TTLs show thousands of "
+    "years. If it is killed, run it again with --replace.";
 
 // A repetition alone would stop at the same limit.
 ByteView advice_after(const Error& error) {
@@ -326,7 +326,6 @@ Result<void> Job::load(const Dataset& dataset) {
   loaded_ = summary.scope;
   const bool postpones = options_.follow || summary.commands > 0;
   if (postpones) {
-    postponed_ = PostponedDeadlines(target_->now_ms());
     console_.print(kPostponementNotice);
   }
   Loader loader(*target_, info_, console_, postpones ? &postponed_ : nullptr);
@@ -358,8 +357,8 @@ Result<void> Job::load(const Dataset& dataset) {
 
 // The commands of an append-only file.
 Result<void> Job::replay(const Dataset& dataset) {
-  state_ = fmt::format("The target has an incomplete copy, whose keys expire a day late. {}",
-                       kStartOver);
+  state_ =
+      fmt::format("The target has an incomplete copy, whose keys do not expire. {}", kStartOver);
   const auto list = [this](const Replayer::Loss& loss) {
     console_.omit(fmt::format("database {}, command {} {}", loss.database, loss.command,
                               shown(loss.first_argument)),
@@ -383,10 +382,6 @@ Result<void> Job::replay(const Dataset& dataset) {
       replayed = read_commands(part.file.bytes(), *part.commands_offset, options, replay_one)
                      .map([](std::size_t) {});
     }
-  }
-  if (PostponedDeadlines::may_have_lapsed(postponed_.start_ms(), target_->now_ms())) {
-    console_.omit("keys that may have expired before their TTL was renewed",
-                  "the import took too long; rewrite the file with BGREWRITEAOF first");
   }
   return target_->drain()
       .and_then([&] { return replayed; })
@@ -416,7 +411,7 @@ Result<void> Job::follow(Follower& follower) {
   const auto restored = postponed_.restore(*target_, console_);
   state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
                        target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
-                       restored ? "" : "; its keys expire a day late",
+                       restored ? "" : "; its keys do not expire",
                        followed ? kStartOver : advice_after(followed.error()));
   return followed ? restored : followed;
 }

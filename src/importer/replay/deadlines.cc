@@ -9,13 +9,13 @@
 namespace kvorum::app::importer {
 namespace {
 
-constexpr std::int64_t kPostponementMs = 86'400'000;
+constexpr std::int64_t kPostponementMs = std::int64_t{1} << 47;
 constexpr std::int64_t kUnreachableMs = std::int64_t{1} << 60;  // later deadlines stay as they are
 
 // Sends requests whose failure ends the activation of TTLs.
 class Activation {
  public:
-  Activation(Target& target, std::int64_t start_ms) : target_(target), start_ms_(start_ms) {}
+  explicit Activation(Target& target) : target_(target) {}
 
   Result<void> restore_keys(const std::vector<wire::Reply>& keys) {
     std::vector<std::pair<ByteView, std::int64_t>> postponed;
@@ -62,9 +62,8 @@ class Activation {
   };
   static constexpr std::size_t kHashesPerRound = 256;
 
-  bool is_postponed(std::int64_t deadline_ms) const {
-    return deadline_ms >= start_ms_ + kPostponementMs &&
-           deadline_ms < kUnreachableMs + kPostponementMs;
+  static bool is_postponed(std::int64_t deadline_ms) {
+    return deadline_ms >= kPostponementMs && deadline_ms < kUnreachableMs + kPostponementMs;
   }
 
   Result<void> read_fields(std::span<HashScan> scans) {
@@ -123,20 +122,14 @@ class Activation {
   }
 
   Target& target_;
-  std::int64_t start_ms_;
   std::string refusal_;
 };
 
 }  // namespace
 
-// The other half is a margin for the clocks of source and target.
-bool PostponedDeadlines::may_have_lapsed(std::int64_t applied_ms, std::int64_t now_ms) {
-  return now_ms - applied_ms > kPostponementMs / 2;
-}
-
 std::int64_t PostponedDeadlines::postpone(std::uint64_t database, std::int64_t deadline_ms) {
   include(database);
-  return deadline_ms < kUnreachableMs ? std::max(deadline_ms, start_ms_) + kPostponementMs
+  return deadline_ms < kUnreachableMs ? std::max<std::int64_t>(deadline_ms, 0) + kPostponementMs
                                       : deadline_ms;
 }
 
@@ -146,7 +139,7 @@ std::int64_t PostponedDeadlines::postpone_field(std::uint64_t database, std::int
 }
 
 Result<void> PostponedDeadlines::restore(Target& target, Console& console) {
-  Activation activation(target, start_ms_);
+  Activation activation(target);
   std::uint64_t keys = 0;
   for (const auto database : databases_) {
     target.select(database);

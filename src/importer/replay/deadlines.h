@@ -1,6 +1,6 @@
 // While the import replays commands, only the source may expire keys. Otherwise a key could expire
 // in the target before the command that renews its TTL is reached. So every deadline is written
-// a day too late, and corrected at the end. The keys of an import that dies still expire.
+// thousands of years too late, and corrected at the end.
 #pragma once
 
 #include <cstdint>
@@ -13,14 +13,7 @@ namespace kvorum::app::importer {
 
 class PostponedDeadlines {
  public:
-  // Times are those of the target's clock.
-  explicit PostponedDeadlines(std::int64_t now_ms = 0) : start_ms_(now_ms) {}
-
-  // Whether a key may have expired early, if the replay lacks the writes since `applied_ms`.
-  static bool may_have_lapsed(std::int64_t applied_ms, std::int64_t now_ms);
-  std::int64_t start_ms() const { return start_ms_; }
-
-  // Returns the deadline to write. One that has passed counts as the start of the import.
+  // Returns the deadline to write.
   std::int64_t postpone(std::uint64_t database, std::int64_t deadline_ms);
   std::int64_t postpone_field(std::uint64_t database, std::int64_t deadline_ms);
   // For a key that is copied there with its deadline.
@@ -31,7 +24,6 @@ class PostponedDeadlines {
   Result<void> restore(Target& target, Console& console);
 
  private:
-  std::int64_t start_ms_;
   std::set<std::uint64_t> databases_;
   bool has_fields_ = false;
 };

@@ -72,7 +72,6 @@ Follower::Follower(const Destination& destination, SourceCluster& source, Downlo
         streams_.emplace_back(layout_[i], std::move(download.spools[i]),
                               Replayer(to_, to_.info.databases, layout_[i].slots, on_loss));
     stream.replayer.restart(dataset.parts()[i].stream_database);
-    stream.caught_up_ms = to_.postponed.start_ms();
   }
   if (download.is_resharding) {
     doubt(kResharding);
@@ -193,11 +192,6 @@ Result<bool> Follower::apply_next(Stream& stream) {
   const auto applied = piece->snapshot ? reload(stream, std::move(*piece->snapshot))
                                        : apply_commands(stream, piece->bytes);
   stream.lag_bytes = stream.read.offset + piece->unread_bytes - stream.applied_offset;
-  const auto now_ms = to_.target.now_ms();
-  if (PostponedDeadlines::may_have_lapsed(stream.caught_up_ms, now_ms)) {
-    doubt("the import has lagged for so long that keys may have expired early");
-  }
-  stream.caught_up_ms = piece->unread_bytes == 0 ? now_ms : stream.caught_up_ms;
   return applied.map([&] { return !piece->bytes.empty() || piece->unread_bytes > 0; });
 }
 

@@ -41,7 +41,6 @@ class Follower {
     Position read = {};
     std::uint64_t applied_offset = 0;
     std::uint64_t lag_bytes = 0;
-    std::int64_t caught_up_ms = 0;  // when all that had arrived was last applied
     StreamSpool::State state = StreamSpool::State::kConnected;
     std::optional<Position> cutover = {};
     // If the source is a replica: the offset after which a heartbeat of its primary is awaited.

@@ -388,18 +388,6 @@ class Following(ImportTest):
         self.finish(process, 0, "no differences")
         expect_messages(2, {"before": ids["before"], "copy": ids["after"]})
 
-    def test_the_keys_of_a_killed_import_expire(self):
-        redis = Redis(self)
-        redis.ask("SET", "before", 1, "EX", 3600)
-        process = self.follow(redis)
-        redis.ask("SET", "after", 1, "EX", 3600)
-        wait_for(lambda: self.kvorum.ask("EXISTS", "after"), "the write")
-        process.kill()
-        process.wait()
-        for key in ("before", "after"):
-            self.assertEqual(self.kvorum.ask("PEXPIRETIME", key),
-                             redis.ask("PEXPIRETIME", key) + 86_400_000)
-
     def test_a_restored_field_ttl_is_postponed_until_the_cutover(self):
         redis = Redis(self, program=NEWER_PROGRAM)
         if not redis.has("HSETEX"):
@@ -439,7 +427,7 @@ class Following(ImportTest):
             ("HGETEX", "g", "EX", 900, "FIELDS", 1, "x"), ("HGETDEL", "g", "FIELDS", 1, "y"),
             ("RENAME", "g", "renamed")])
         wait_for(lambda: self.kvorum.ask("EXISTS", "renamed"), "the writes")
-        self.assertGreater(self.kvorum.ask("HTTL", "renamed", "FIELDS", 1, "x")[0], 80_000)
+        self.assertGreater(self.kvorum.ask("HTTL", "renamed", "FIELDS", 1, "x")[0], 10**10)
         wait_for(lambda: redis.ask("HLEN", "h") == 3, "a field to expire")
         self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])

@@ -340,14 +340,14 @@ Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView a
   return {};
 }
 
-// A node of cluster version 20 sends no fingerprints, so it agrees with no other.
+// At cluster version 20 a node sends no fingerprints, and then only the keys are compared.
 void Listing::add_key(const Keyspace& keyspace, std::uint64_t cursor, ByteView key,
                       Reader& prints) {
   const auto print = removals_add_up(keyspace) ? prints.fixed<std::uint64_t>() : 1;
   const auto [at, is_new] = keys_.try_emplace({cursor, Bytes(key)}, Holders{1, print});
   if (is_new) {
     key_bytes_ += key.size();
-  } else if (print != 0 && print == at->second.print) {
+  } else if (print == at->second.print || print == 0 || at->second.print == 0) {
     ++at->second.count;
   }
 }
