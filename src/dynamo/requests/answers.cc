@@ -64,6 +64,9 @@ void Reads::restart_timeouts(const Asked& answered, const Message& message) {
 void Reads::on_read_done(const Message& message) {
   const auto at = asked_.find(message.id);
   Partition* partition = partitions_.find(message.partition);
+  if (at == asked_.end() && size_of(message) >= kLongAnswerBytes) {
+    restart_timeouts({}, message);
+  }
   if (at == asked_.end() || at->second.to != message.from || partition == nullptr) {
     return;
   }

@@ -332,8 +332,17 @@ bool Reads::expire(std::uint64_t id) {
   const auto at = reads_.find(id);
   if (at == reads_.end()) {
     const auto asked = asked_.find(id);
-    return asked != asked_.end() &&
-           (self_.timers.set_again(id, asked->second.deadline) || asked_.erase(id) != 0);
+    if (asked == asked_.end()) {
+      return false;
+    }
+    Instant deadline = asked->second.deadline;  // it stays while a read can use its answer
+    for (const Asker& asker : asked->second.askers) {
+      if (const auto read = asker.light ? reads_.end() : reads_.find(asker.id);
+          read != reads_.end()) {
+        deadline = std::max(deadline, read->second->deadline);
+      }
+    }
+    return self_.timers.set_again(id, deadline) || asked_.erase(id) != 0;
   }
   Read& late = *at->second;
   if (self_.timers.set_again(id, late.deadline)) {
