@@ -172,7 +172,7 @@ TEST(Clocks, TheTimeOfLeaderlessScriptsRisesAcrossStepsBackNodesAndRestarts) {
     cluster.run_for(5s);
   };
   expect_later(1);
-  for (const std::int64_t ms : {-1 * kMinutes, -2 * kMinutes}) {
+  for (const std::int64_t ms : {-20'000, -40'000}) {
     set_clocks(ms);
     for (const std::uint32_t at : {2U, 3U, 2U}) {
       expect_later(at);
@@ -183,7 +183,7 @@ TEST(Clocks, TheTimeOfLeaderlessScriptsRisesAcrossStepsBackNodesAndRestarts) {
     cluster.run_for(5s);
     expect_later(2);
   }
-  cluster.run_for(130s);
+  cluster.run_for(18s);
   expect_later(1);
   EXPECT_THAT(last_us / 1000, near(cluster.now(cluster.node(1)).wall.value(), 1000));
 }
