@@ -134,10 +134,11 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
     percent = session.holds_job && shape.may_store_job ? kWholeReserve
                                                        : allowance(*keyspace, shape.writer(), pool);
   }
-  // A worker registers itself before its first pop. Other programs write in the same way, so this
-  // part of the reserve is too small to pause anyone.
-  if (percent == 0 && shape.writer() == kv::Writer::kBookkeeper && !shape.may_store_job &&
-      (pool == nullptr || pool->has_room_for_keys()) && may_hold_jobs(*keyspace, pool, false)) {
+  // A worker registers itself, and moves due jobs, before its first pop. Other programs write in
+  // the same way, so this part of the reserve is too small to pause anyone.
+  if (percent == 0 && shape.writer() == kv::Writer::kBookkeeper &&
+      (shape.removes || !shape.may_store_job) && (pool == nullptr || pool->has_room_for_keys()) &&
+      may_hold_jobs(*keyspace, pool, false)) {
     percent = kStartingReserve;
   }
   return {percent, shape.bytes};

@@ -71,6 +71,7 @@ TEST_P(WorkersAt, APopLetsJobsWriteAndNotProducers) {
 TEST_P(WorkersAt, AWorkerRegistersBeforeItsFirstPop) {
   EXPECT_EQ(client().ask("SADD workers 1"), "1");
   EXPECT_EQ(client().packet({"MULTI", "HSET worker born 1", "EXEC"}).back(), "[1]");
+  EXPECT_EQ(client().packet({"MULTI", "RPUSH other a", "ZREM due a", "EXEC"}).back(), "[1 1]");
   EXPECT_EQ(client().ask("BLMOVE jobs taken LEFT LEFT 1"), "\"a\"");
 }
 
