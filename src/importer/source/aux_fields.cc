@@ -16,7 +16,7 @@ AuxField classify_aux_field(ByteView name, ByteView value) {
   if (name == "keydb-subexpire-key") {
     return AuxField::kMemberTtl;
   }
-  if (value.empty() || name == rdb::kNoteProperty || std::ranges::count(kWithoutData, name) > 0) {
+  if (value.empty() || std::ranges::count(kWithoutData, name) > 0) {
     return AuxField::kNoData;
   }
   if (name == rdb::kWarningProperty) {

@@ -33,9 +33,8 @@ async function fill() {
 
 async function produce() {
   const queue = new Queue("jobs", { connection });
-  const priority = Number(process.env.PRIORITY ?? 0);
   for (const [number, text] of JSON.parse(readFileSync("jobs.json", "utf8")).entries()) {
-    await queue.add("job", { number, text }, { priority, ...OPTIONS[text] });
+    await queue.add("job", { number, text }, OPTIONS[text]);
   }
   await queue.close();
 }
@@ -52,7 +51,7 @@ async function work() {
   };
   const record = (job) => appendFileSync("done.log", `${job.data.number}\n`);
   if (results) {
-    // A paused worker gets errors.
+    // A paused worker gets errors, and its last job runs again once it has stalled.
     const runAndRecord = (job) => run(job).then(() => record(job));
     new Worker("jobs", runAndRecord, { connection }).on("error", console.error);
   } else {

@@ -75,11 +75,6 @@ class AtALimit:
         while left := missing():
             self.await_workers(lambda left=left: missing() < left, f"the jobs {sorted(left)}")
         self.assertEqual(self.info("workers_paused"), 0)
-        if library == "bullmq":
-            self.await_workers(
-                lambda: self.cluster.ask(1, "ZCARD", "bull:jobs:completed") == len(KINDS),
-                "the last job's end")
-            self.assertEqual(len(done.read_text().splitlines()), len(KINDS), "no job ran twice")
 
     def status(self):
         return run("status", "--data", self.cluster.data, check=False).stdout
@@ -108,10 +103,6 @@ class OwnMaxmemory(AtALimit, ApplicationTest):
 
     def make_room(self):
         self.cluster.ask(1, "DEL", "other")
-
-    def test_bullmq_with_priorities(self):
-        self.environment = {"PRIORITY": "5"}
-        self.check("bullmq")
 
 
 class SharedMaxmemory(OwnMaxmemory):

@@ -190,7 +190,7 @@ Stream append_entry(const CallStep& step, const StreamEntry& entry,
 // A reader continues with "(" before its last ID, or with the ID that follows it.
 bool has_range_gap(const CallStep& step, const Stream& stream, ByteView start, IdRange range) {
   const auto lacks = [&](StreamId id) {
-    return has_feed_gap(step.table, step.arg(0), id, FeedReader::kUnconfirmed, range.last);
+    return has_feed_gap(step.table, step.arg(0), {id, start}, FeedReader::kUnconfirmed, range.last);
   };
   return step.table.is_feed(step.arg(0)) && range.first <= range.last &&
          lacks(range.first.previous()) &&

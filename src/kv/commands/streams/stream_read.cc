@@ -70,7 +70,7 @@ Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const
   if (!group) {
     const auto reader =
         step.command.has(kConfirmed) ? FeedReader::kConfirmed : FeedReader::kUnconfirmed;
-    has_gap = id != "+" && has_feed_gap(step.table, source.key, source.after, reader);
+    has_gap = id != "+" && has_feed_gap(step.table, source.key, {source.after, id}, reader);
   } else if (wants_new) {
     has_gap = has_group_gap(step, feed, group->last_delivered) && !KVORUM_MUTANT(kSilentTrim);
   }

@@ -138,22 +138,25 @@ bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   return stream && stream->header().newest_id > id;
 }
 
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader,
+bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,
                   StreamId end) {
   const auto feed = table.is_feed(key) ? stream_at(table, key) : std::nullopt;
-  if (!feed || position == kMinStreamId || position == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
+  const auto id = position.id;
+  if (!feed || id == kMinStreamId || id == kMaxStreamId || KVORUM_MUTANT(kSilentTrim)) {
     return false;
   }
-  const bool is_time = position.seq == 0 || position.seq == UINT64_MAX;
-  if (position > feed->header().last_id) {
+  const auto seen = newest_id_up_to(*feed, id);
+  // Some libraries write a time as an ID. After a restore, it may also be one of the old cluster.
+  const bool is_time =
+      position.is_time || ((id.seq == 0 || id.seq == UINT64_MAX) && feed_epoch(seen) == 0);
+  if (id > feed->header().last_id) {
     return reader == FeedReader::kConfirmed && !is_time;
   }
-  const auto seen = newest_id_up_to(*feed, position);
   // An ID between two entries was lost with the data that a restore has replaced.
-  if (seen == kMinStreamId || (seen != position && !is_time)) {
+  if (seen == kMinStreamId || (seen != id && !is_time)) {
     return true;
   }
-  return feed_epoch(seen) != feed_epoch(newest_id_up_to(*feed, std::max(position, end)));
+  return feed_epoch(seen) != feed_epoch(newest_id_up_to(*feed, std::max(id, end)));
 }
 
 bool claims_trimmed(const Table& table, ByteView key, const Command& command) {

@@ -46,10 +46,17 @@ enum class FeedReader : std::uint8_t {
   kUnconfirmed,  // its replica may lag, so a position above the last ID is no gap
   kConfirmed,    // by ReadIndex
 };
+// A reader's place in a change feed: the ID of an entry that it has seen, or a time.
+struct FeedPosition {
+  // `text` is how the client wrote `id`. A time has no sequence number.
+  FeedPosition(StreamId at, ByteView text) : id(at), is_time(text.find('-') == ByteView::npos) {}
+
+  StreamId id;
+  bool is_time;
+};
 // Whether the key is a change feed that may lack changes between `position` and `end`, because it
-// no longer reaches back to the position or has begun a new epoch since. A position is the ID of an
-// entry that the reader has seen, or a time: an ID with the lowest or highest sequence number.
-bool has_feed_gap(const Table& table, ByteView key, StreamId position, FeedReader reader,
+// no longer reaches back to the position or has begun a new epoch since.
+bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,
                   StreamId end = kMaxStreamId);
 
 // Whether the command claims a pending entry that was trimmed, and returns it without fields. In a

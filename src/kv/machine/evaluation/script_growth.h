@@ -6,14 +6,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <span>
-#include <utility>
 
 #include "kv/base/job_shape.h"
 #include "kv/storage/table.h"
-#include "model/reply.h"
 
 namespace kvorum::kv {
 
@@ -36,34 +33,6 @@ class ScriptGrowth {
   void before_first_write(const cmd::CommandSpec& write) {
     begins_by_taking_ = !write.has(cmd::kDenyOom) || write.behavior.growth == cmd::Growth::kMove;
   }
-  // BullMQ finishes a job and takes the next in one script: it removes from its list of running
-  // jobs, and then moves into that list. While workers are paused, such a script finds its queues
-  // empty, as a blocking pop does. Returns whether it has replied in place of the call.
-  bool withhold(const Command& call, const Table& table, const auto& is_paused,
-                ReplyWriter& reply) {
-    const auto& spec = cmd::spec_of(call);
-    const auto finds = [&](Type type) {
-      const auto* const row = table.find(call.args[0]);
-      return row != nullptr && row->type() == type;
-    };
-    // It resets the counter that orders prioritized jobs if it finds none.
-    if (std::exchange(has_just_hidden_sorted_set_, false) && call.op == Op::kDel) {
-      reply.integer(0);
-      return true;
-    }
-    if (is_pop(spec) && spec.behavior.growth == cmd::Growth::kMove &&
-        running_list_ == call.args[1] && call.args[0] != call.args[1]) {
-      wants_next_job_ = true;
-      if (finds(Type::kList) && is_paused()) {
-        reply.nil();
-        return has_withheld_ = true;
-      }
-    } else if (wants_next_job_ && spec.name == "zpopmin" && finds(Type::kZset) && is_paused()) {
-      reply.array(0);
-      return has_withheld_ = has_just_hidden_sorted_set_ = true;
-    }
-    return false;
-  }
   void after_call(const Command& call, const Table& table) {
     const auto& spec = cmd::spec_of(call);
     const auto& behavior = spec.behavior;
@@ -75,11 +44,7 @@ class ScriptGrowth {
     // Sidekiq looks up a due job in the only key of its script, and removes it.
     has_read_range_ = has_read_range_ || (spec.name.starts_with("zrange") && declared_.size() == 1);
     const bool takes_due_job = has_read_range_ && has_removed && spec.name == "zrem";
-    // No write may rest on a queue that only seemed empty, so that script fails too.
-    takes_job_ = takes_job_ || (has_changed && (is_pop(spec) || has_withheld_)) || takes_due_job;
-    if (has_removed && spec.name == "lrem") {
-      running_list_ = call.args[0];
-    }
+    takes_job_ = takes_job_ || (has_changed && is_pop(spec)) || takes_due_job;
     has_pushed_ = has_pushed_ || is_push(spec);
     has_appended_ = has_appended_ || spec.name == "xadd";
     if (const auto* row = call.op == Op::kSet ? table.find(call.args[0]) : nullptr) {
@@ -124,10 +89,6 @@ class ScriptGrowth {
   std::uint64_t bytes_before_;
   std::uint64_t last_bytes_;
   std::uint64_t last_digest_;
-  std::optional<Bytes> running_list_;
-  bool wants_next_job_ = false;
-  bool has_withheld_ = false;
-  bool has_just_hidden_sorted_set_ = false;
   bool begins_by_taking_ = false;
   bool has_consumed_ = false;
   bool has_lease_ = false;

@@ -349,14 +349,6 @@ Result<void> ScriptHost::prepare(Command& command) {
   return {};
 }
 
-bool ScriptHost::withhold(const Command& call, ReplyWriter& reply) {
-  const auto is_paused = [this] {
-    const ScriptEffect taking{Writer::kConsumer, true, false, false, std::nullopt};
-    return runner_.state_.options.script_refusal(scripts_.partition, taking).has_value();
-  };
-  return growth_ && growth_->withhold(call, *runner_.table_, is_paused, reply);
-}
-
 bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   // The time limit of a write is extended by its longest call.
   const TimedCall timed(runner_.version_ != Version() ? &runner_.supervisor_ : nullptr);
@@ -382,7 +374,7 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     reply_time(recorder);
   } else if (command->op == Op::kKeys || command->op == Op::kScan) {
     walk_keys(*command, args, recorder);
-  } else if (!withhold(*command, recorder)) {
+  } else {
     runner_.run(*command, recorded);
     if (read_observer_ != nullptr) {
       report_reads(*command);

@@ -38,8 +38,6 @@ class ScriptHost final : private script::Host {
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);
-  // Returns whether ScriptGrowth has answered the call, which must then not run.
-  bool withhold(const Command& call, ReplyWriter& reply);
   void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
   void ask_node(std::span<const ByteView> args, ReplyWriter& reply) const;
   void report_call(std::span<const ByteView> args, const Result<Command>& command,

@@ -82,6 +82,7 @@ Result<void> Backup::begin_file() {
   }
   leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_);
   const auto first = header();
+  has_notes_ = deps_.cluster.version.allows(kBackupNotesSince);
   time_ = first.time;
   encoder_.add(first, piece_);
   return {};
@@ -261,8 +262,8 @@ void Backup::end_file() {
     for (const auto& warning : leaderless_->warnings(false)) {
       const auto text = warning + ". The keyspace is empty at the other nodes";
       if (format_ == Format::kRdb) {
-        rdb::put_property(piece_, rdb::kNoteProperty, text);
-      } else if (deps_.cluster.version.allows(kBackupNotesSince)) {
+        rdb::put_property(piece_, Bytes(rdb::kNoteProperty).append(text));
+      } else if (has_notes_) {
         encoder_.add(BackupNote{text}, piece_);
       }
     }

@@ -45,7 +45,9 @@ class StreamReadCommand final : public BlockingCommand {
       if (!id || (!stream && machine.version_of(key) != Version())) {
         return false;
       }
-      demand_.sources.push_back({Bytes(key), WaitSource::Kind::kStream, kv::format_stream_id(*id)});
+      const bool is_time = text == std::to_string(id->ms);  // see kv::FeedPosition
+      demand_.sources.push_back({Bytes(key), WaitSource::Kind::kStream,
+                                 is_time ? Bytes(text) : kv::format_stream_id(*id)});
       text = demand_.sources.back().detail;
     }
     encoded_ = encoded(resolved);
@@ -174,9 +176,9 @@ std::size_t stream_supply(Partition& partition, const WaitSource& source, std::s
   const auto& table = partition.machine().table();
   if (source.kind == WaitSource::Kind::kStream) {
     const auto seen = kv::parse_stream_id(source.detail);
-    const bool has_reply =
-        seen && (kv::has_entries_after(table, source.key, *seen) ||
-                 kv::has_feed_gap(table, source.key, *seen, kv::FeedReader::kConfirmed));
+    const bool has_reply = seen && (kv::has_entries_after(table, source.key, *seen) ||
+                                    kv::has_feed_gap(table, source.key, {*seen, source.detail},
+                                                     kv::FeedReader::kConfirmed));
     return has_reply ? limit : 0;
   }
   if (kv::group_state(table, source.key, source.detail) == kv::GroupState::kCaughtUp) {

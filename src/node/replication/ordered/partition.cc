@@ -32,6 +32,11 @@ bool crowds_memory(const kv::Machine& machine, const MemoryBudget& memory, std::
          memory.used() > limit + limit / 4 + plan.replay_bytes;
 }
 
+bool has_overdue_fields(const kv::Machine& machine) {
+  const auto deadline = machine.next_deadline();
+  return deadline && *deadline <= machine.log_time();
+}
+
 }  // namespace
 
 Partition::Partition(PartitionId id, const Deps& deps)
@@ -413,6 +418,11 @@ void Partition::propose(Output& out, Now now) {
     group_.propose_offset(now);
   }
   proposer_.drain(evaluator_, out, now);
+  // The evaluator's own entries expire what is due, but its scripts wait for a backlog of fields.
+  if (evaluator_.has_queue() && !evaluator_.is_evaluating() && !is_locked() &&
+      has_overdue_fields(machine())) {
+    propose_expiry(now);
+  }
   evaluator_.drain(integrity_.quarantined(), out, now);
   if (!evaluator_.has_queue() && !is_locked()) {
     propose_expiry(now);
@@ -449,8 +459,7 @@ void Partition::propose_expiry(Now now) {
       !integrity_.quarantined()) {
     // Writes wait while an entry has left due hash fields, so a round trip removes more of them.
     constexpr int kEntriesForBacklog = 8;
-    const bool has_backlog = machine().next_deadline() <= machine().log_time();
-    for (int left = has_backlog ? kEntriesForBacklog : 1; left > 0; --left) {
+    for (int left = has_overdue_fields(machine()) ? kEntriesForBacklog : 1; left > 0; --left) {
       group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));
     }
   }

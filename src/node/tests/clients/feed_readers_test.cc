@@ -225,10 +225,11 @@ TEST_F(FeedReaders, ATimeMayBeWrittenAsAnId) {
   }
   restore(download(1));
   EXPECT_THAT(run(read_after(since)), StartsWith("-GAP"));
-  const auto later = time_of(last_id(), 50) + "-0";
+  const auto later = time_of(last_id(), 50);
   cluster->run_for(100ms);
   expect_ok("SET later v");
   EXPECT_THAT(feed_events(run(read_after(later))), ElementsAre("put later"));
+  EXPECT_THAT(run(read_after(later + "-0")), StartsWith("-GAP")) << "an ID of the old cluster";
 }
 
 TEST_F(FeedReaders, ATimeIsAPosition) {

@@ -93,36 +93,6 @@ TEST_P(WorkersAt, ADatabaseWithoutJobsHasNoReserve) {
   EXPECT_THAT(client().ask("SADD workers 1"), is_refused());
 }
 
-TEST_P(WorkersAt, AScriptFinishesItsJobDuringAPauseWithoutTakingTheNext) {
-  auto worker = client();
-  ASSERT_EQ(worker.ask("LMOVE jobs running LEFT LEFT"), "\"a\"");
-  worker.packet({"LMOVE jobs running LEFT LEFT", "LMOVE jobs running LEFT LEFT", "SET order 3"});
-  const auto finish = [&](const std::string& job, const std::string& rest) {
-    const auto script = fmt::format(
-        "local r = redis.call r('LREM', 'running', 1, '{0}') r('SADD', 'done', '{0}') {1}", job,
-        rest);
-    return call(1, {"EVAL", script, "0"}, worker.conn());
-  };
-  const std::string take =
-      "local job = r('RPOPLPUSH', 'jobs', 'running') or r('ZPOPMIN', 'due')[1] ";
-  const auto take_or_reset = take + "if not job then r('DEL', 'order') end return job";
-  for (int i = 0; i < 15 && !is_paused(); ++i) {
-    add_key(worker);
-  }
-  ASSERT_TRUE(is_paused());
-  EXPECT_EQ(finish("a", take_or_reset), "nil");
-  EXPECT_THAT(finish("b", take + "r('SADD', 'done', 'all')"), is_refused());
-  EXPECT_THAT(finish("b", "r('LPOP', 'jobs')"), is_refused());
-  EXPECT_THAT(finish("b", "r('ZPOPMIN', 'due')"), is_refused());
-  EXPECT_THAT(finish("none", take_or_reset), is_refused());
-  EXPECT_THAT(
-      worker.packet({"SMEMBERS done", "LLEN running", "LLEN jobs", "ZCARD due", "GET order"}),
-      ElementsAre(R"(["a"])", "2", "1", "3", "\"3\""));
-  make_room();
-  cluster->run_for(1s);
-  EXPECT_EQ(finish("b", take_or_reset), "\"d\"");
-}
-
 TEST_P(WorkersAt, NoJobIsHandedOutUntilThereIsRoom) {
   auto worker = client();
   ASSERT_EQ(worker.ask("BLPOP jobs 1"), R"(["jobs" "a"])");

@@ -24,7 +24,7 @@ std::optional<Instant> OrderedRead::progress_ahead() const {
   if (!is_new_enough()) {
     return std::nullopt;
   }
-  if (range_ != nullptr) {
+  if (range_ != nullptr && locked() == nullptr) {
     const auto indexed = deps_.keyspace_reader.ranges().progressed_at();
     if (deps_.runtime.now().mono - indexed < deps_.runtime.options().request_timeout) {
       return indexed;
