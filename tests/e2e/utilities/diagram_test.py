@@ -182,6 +182,7 @@ class Page(Report):
         rows = self.driver.execute_script("return data.allowed")
         self.assertEqual(rows[:2], [["invariant", "kept", "broken"],
                                     ["runs as expected", "1 of 1", "0 of 1"]])
+        self.assertNotIn("`", self.driver.execute_script("return document.body.innerText"))
 
     def test_idle_time_does_not_squeeze_the_operations(self):
         self.open({"clients": [{"requests": [put("x", 1), {"type": "sleep", "ms": 5000},
