@@ -106,6 +106,15 @@ class HttpParser::Message final : public http::basic_parser<true> {
  public:
   explicit Message(HttpRequest& request) : request_(request) {}
 
+  // Returns how many of the bytes it is done with. The header is parsed by itself, to count it.
+  std::size_t parse(ByteView bytes, ErrorOf& failed) {
+    const bool in_header = !is_header_done();
+    eager(!in_header);
+    const auto count = put(asio::const_buffer(bytes.data(), bytes.size()), failed);
+    header_bytes_ += in_header ? count : 0;
+    return count;
+  }
+  std::size_t header_bytes() const { return header_bytes_; }
   std::size_t hosts() const { return hosts_; }
   // The capacity of the body when it is complete, or when it has grown once more.
   std::size_t needed_body_bytes() const {
@@ -175,6 +184,7 @@ class HttpParser::Message final : public http::basic_parser<true> {
   void on_finish_impl(ErrorOf&) override {}
 
   HttpRequest& request_;
+  std::size_t header_bytes_ = 0;
   std::size_t hosts_ = 0;
   std::size_t announced_bytes_ = 0;  // 0: the body is chunked
   bool drops_body_ = false;
@@ -196,19 +206,18 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
     request_ = HttpRequest();
     continue_told_ = false;
     message_ = std::make_unique<Message>(request_);
-    message_->eager(true);
     message_->header_limit(static_cast<std::uint32_t>(limits_.header_bytes));
     message_->body_limit(limits_.body_bytes);
   }
   while (!message_->is_done()) {
     ErrorOf failed;
-    const auto rest = bytes.substr(used);
-    const auto count = message_->put(asio::const_buffer(rest.data(), rest.size()), failed);
+    const auto count = message_->parse(bytes.substr(used), failed);
     used += count;
-    // All but a body comes in one piece: a header, which has this bound already, the line before a
-    // chunk, what follows the last one.
+    // Beast limits only the part of a header that it gets at once. It leaves an incomplete line
+    // unused: of the header, before a chunk, or after the last one.
     const bool more = failed == http::error::need_more || (!failed && count == 0);
-    if (more && bytes.size() - used > limits_.header_bytes) {
+    if (message_->header_bytes() > limits_.header_bytes ||
+        (more && bytes.size() - used > limits_.header_bytes)) {
       failed = http::error::header_limit;
     } else if (more) {
       return Status::kNeedMore;

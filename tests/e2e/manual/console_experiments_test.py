@@ -4,7 +4,7 @@
 import unittest
 
 from console_harness import ConsoleTest
-from harness import wait_for
+from harness import RespError, wait_for
 
 NEXT = "#experiment-buttons [data-action=next][aria-disabled=false]"
 
@@ -157,7 +157,8 @@ class Experiments(ConsoleTest):
         self.expect("#health", "healthy")
         self.click("[data-action=conflict]")
         self.steps("links are cut")
-        self.cluster.ask(1, "ACL", "DELUSER", "ann")
+        with self.assertRaisesRegex(RespError, "the change is committed"):
+            self.cluster.ask(1, "ACL", "DELUSER", "ann")
         self.expect("#login:not([hidden]) #login-reason", "invalid")
         wait_for(lambda: not self.cluster.ask(3, "KV.FAULT", "status"), "the end of the faults")
 
