@@ -213,11 +213,12 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
     ErrorOf failed;
     const auto count = message_->parse(bytes.substr(used), failed);
     used += count;
-    // Beast limits only the part of a header that it gets at once. It leaves an incomplete line
-    // unused: of the header, before a chunk, or after the last one.
+    // Beast limits only the part of a header that it gets at once. It leaves unused the rest of an
+    // incomplete header, the line before a chunk, and what follows the last one.
     const bool more = failed == http::error::need_more || (!failed && count == 0);
-    if (message_->header_bytes() > limits_.header_bytes ||
-        (more && bytes.size() - used > limits_.header_bytes)) {
+    const auto unused = more ? bytes.size() - used : 0;
+    const auto header = message_->header_bytes() + (message_->is_header_done() ? 0 : unused);
+    if (std::max(header, unused) > limits_.header_bytes) {
       failed = http::error::header_limit;
     } else if (more) {
       return Status::kNeedMore;
