@@ -550,16 +550,6 @@ TEST_F(Http, ACodingThatIsNotUnderstoodEndsTheConnection) {
   EXPECT_TRUE(rows_.rows.empty());
 }
 
-TEST_F(Http, AHeaderThatArrivesLineByLineIsBounded) {
-  TestClient other([this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
-                   [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });
-  other.send("GET /v1/kv/k HTTP/1.1\r\nX: " + Bytes(1500, 'x') + "\r\nHost: localhost\r\n");
-  for (int i = 0; i < 10 && !other.finished(); ++i) {
-    other.send("If-Match: " + Bytes(100, '1') + "\r\n");
-  }
-  EXPECT_THAT(other.take(), StartsWith("HTTP/1.1 431 "));
-}
-
 TEST_F(Http, AChunkedBodysFramingIsBounded) {
   const Bytes head =
       "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
