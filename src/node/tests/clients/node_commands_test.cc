@@ -196,8 +196,8 @@ TEST_F(NodeCommands, ABadSubcommandAbortsATransaction) {
 TEST_F(NodeCommands, EveryStepFindsTheCommandInsideAPrefix) {
   TestClient monitor(cluster_, follower_, "main");
   ASSERT_EQ(monitor.ask("MONITOR"), "OK");
-  EXPECT_THAT(client_.packet({"MULTI", "KV.AT linearizable SCAN 0"}), ElementsAre("OK", "QUEUED"));
-  EXPECT_THAT(monitor.last(), EndsWith(R"("SCAN" "0")"));
+  EXPECT_THAT(client_.packet({"MULTI", "KV.IF 0 DEL k"}), ElementsAre("OK", "QUEUED"));
+  EXPECT_THAT(monitor.last(), EndsWith(R"("DEL" "k")"));
   client_.packet({"DISCARD", "CLIENT PAUSE 500"});
   const auto began = cluster_.now().mono;
   EXPECT_THAT(client_.ask("KV.AT linearizable SCAN 0"), StartsWith("["));

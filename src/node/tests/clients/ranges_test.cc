@@ -146,12 +146,12 @@ TEST_F(Ranges, WritesContinueWhileTheIndexIsBuilt) {
 TEST_F(Ranges, ItOutlastsTheTimeoutWhileTheIndexGrows) {
   auto client = start_one_partition([](Options& options) {
     options.index_slice_keys = 1;
-    options.request_timeout = 200ms;
+    options.request_timeout = 50ms;
   });
   fill(client, "c:", 2000);
   const auto began = cluster->now().mono;
   EXPECT_EQ(client.ask("KV.RANGE PREFIX c: COUNT 1"), R"(["c:0" ["c:0"]])");
-  EXPECT_GT(cluster->now().mono - began, 400ms);
+  EXPECT_GT(cluster->now().mono - began, 150ms);
 }
 
 TEST_F(Ranges, ItTimesOutWhicheverPartitionIsLocked) {
@@ -161,16 +161,20 @@ TEST_F(Ranges, ItTimesOutWhicheverPartitionIsLocked) {
       options.checkpoint_interval = 50ms;
     });
     const auto& replica = *cluster->node(1).node->machine(PartitionId(partition));
-    ASSERT_EQ(cluster->ask(1, fmt::format("SET {} {}", key, std::string(1000, 'v'))), "OK");
+    const std::string value(1 << 19, 'v');
+    ASSERT_EQ(cluster->ask(1, fmt::format("XADD {} 1-1 f {}", key, value)), R"("1-1")");
     ASSERT_TRUE(cluster->run_until([&] { return replica.cold() == 1; }));
     cluster->node(1).fetches_held = true;
-    TestClient script(*cluster, 1, "0");
-    script.send(fmt::format("EVAL return(#redis.call('GET',KEYS[1])) 1 {}", key));
-    TestClient reader(*cluster, 1, "0");
+    TestClient(*cluster, 1, "0")
+        .send("EVAL_RO return(#redis.call('XRANGE',KEYS[1],'-','+')) 1 " + std::string(key));
     ASSERT_TRUE(cluster->run_until([&] { return replica.is_locked(); }));
+    std::vector<TestClient> readers;
     for (const auto* line : {"KV.RANGE", "KEYS *", "DBSIZE"}) {
-      EXPECT_EQ(reader.ask(line), "-TIMEOUT the database is busy with a long command")
-          << key << line;
+      readers.emplace_back(*cluster, 1, "0").send(line);
+    }
+    for (const auto& reader : readers) {
+      ASSERT_TRUE(cluster->run_until([&] { return reader.count() > 1; })) << key;
+      EXPECT_EQ(reader.last(), "-TIMEOUT the database is busy with a long command") << key;
     }
   }
 }
