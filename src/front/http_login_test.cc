@@ -143,6 +143,19 @@ TEST_F(HttpLongBody, IsKeptAfterALoginThatPrecedesItsEnd) {
   EXPECT_THAT(node_.asked(), ElementsAre(login, reset_, login, testing::Contains(half_ + half_)));
 }
 
+TEST(HttpHeaderLimit, CountsWhatHasArrivedEarlier) {
+  HttpParser parser({.header_bytes = 2000, .body_bytes = 0});
+  Bytes unused = "GET / HTTP/1.1\r\nX: " + Bytes(1500, 'x') + "\r\nHost: localhost\r\n";
+  auto status = HttpParser::Status::kNeedMore;
+  for (int i = 0; i < 10 && status == HttpParser::Status::kNeedMore; ++i) {
+    std::size_t used = 0;
+    status = parser.next(unused, used);
+    unused = unused.substr(used) + "If-Match: " + Bytes(100, '1') + "\r\n";
+  }
+  EXPECT_EQ(status, HttpParser::Status::kRefused);
+  EXPECT_EQ(parser.refusal().status, 431U);
+}
+
 TEST(Base64, ComesBack) {
   for (const ByteView text : {"", "f", "fo", "foo", "foobar", "\xff\x80"}) {
     EXPECT_EQ(from_base64(base64(text)), text);
