@@ -162,19 +162,6 @@ function showResult(kind, tone, title, ...details) {
   render(byId(`${kind}-result`), html(`p.notice.${tone}`, html("strong", title), " ", details));
 }
 
-// Whether a policy that was just set has kept the final * of its prefix.
-/** @type {(query: Record<string, string>) => Promise<boolean>} */
-async function hasKeptStar({ keyspace, prefix }) {
-  if (!prefix?.endsWith("*")) {
-    return false;
-  }
-  /** @type {{prefixes: PrefixPolicy[]}} */
-  const { prefixes } = await call("", "v1/policies/prefixes")
-    .catch(/** @returns {{prefixes: PrefixPolicy[]}} */ () => ({ prefixes: [] }));
-  return prefixes.some((one) =>
-    utf8(one.keyspace) === keyspace && bytesOf(one, "prefix") === prefix);
-}
-
 // A change may take seconds, because a stronger level has to reach every node.
 /** @type {(kind: string, method: string, query: Record<string, string>, what: string) =>
  *    Promise<void>} */
@@ -185,14 +172,10 @@ async function change(kind, method, query, what) {
   /** @type {?ApiError} */
   const error = await call("", `v1/policies/${kind}?${queryOf(query)}`, { method })
     .catch((failure) => failure);
-  const isLiteral = !error && method === "PUT" && await hasKeptStar(query);
   if (changes.get(kind) !== mine) {
     return;
   }
-  if (isLiteral) {
-    showResult(kind, "warn", "Stored with a literal *.", what, " It covers only keys that contain ",
-      "the *, which is dropped only if that weakens no key's level.");
-  } else if (!error) {
+  if (!error) {
     showResult(kind, "good", "Done.", what);
   } else if (error.definite) {
     showResult(kind, "bad", "Nothing changed.", describeError(error));
