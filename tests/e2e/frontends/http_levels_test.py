@@ -13,7 +13,7 @@ from frontends.http_test import OPENAPI, HttpTest
 ABOUT_THE_NODE = {"/", "/console", "/metrics", "/healthz", "/readyz", "/readyz/reads",
                   "/readyz/writes", "/v1/status", "/v1/cluster", "/v1/history", "/v1/advice",
                   "/v1/policies/keyspaces", "/v1/policies/prefixes", "/v1/policies/users",
-                  "/v1/faults", "/v1/health", "/v1/events"}
+                  "/v1/faults", "/v1/health", "/v1/events", "/v1/permissions"}
 ONE_REPLICA = "/v1/keys"  # in a leaderless keyspace, like SCAN
 
 
