@@ -38,7 +38,7 @@ class MassExpiry(ClusterTest):
         wait_for(lambda: all(self.cluster.ask(node, "XLEN", "changes") == KEYS + 1
                              for node in NODES), "an entry for each key", seconds + 120)
         [(last_id, _)] = client.ask("XREVRANGE", "changes", "+", "-", "COUNT", 1)
-        self.assertEqual(last_id.split("-")[1], str(KEYS - 1), "the keys expired together")
+        self.assertEqual(last_id.split("-")[1], str(KEYS), "the keys expired together")
         self.assertEqual(client.ask("DBSIZE"), 1)
         wait_for(lambda: len(self.cluster.digests()) == 1, "equal replicas")
         self.assertEqual(self.elections(), elections)

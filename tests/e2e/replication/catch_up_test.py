@@ -36,6 +36,9 @@ class Snapshots(unittest.TestCase):
         self.peak_before = self.peak_bytes()
         self.cluster.kill(3)
         self.new_keys = self.old_keys + self.cluster.fill(SENDER, 1, LOG_MB) + 1
+        for node in 1, 2:  # after a kill, either may send its checkpoint
+            self.assertEqual(self.cluster.ask(node, "DBSIZE"), self.new_keys)
+            self.cluster.ask(node, "SAVE")
 
     def peak_bytes(self):
         status = pathlib.Path(f"/proc/{self.cluster.servers[3].pid}/status").read_text()
