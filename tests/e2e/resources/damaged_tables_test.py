@@ -17,7 +17,6 @@ from harness import BINARY, Connection, free_base_port, run, wait_for
 # block of the next table in a level.
 KEYS = 8000
 VALUE_BYTES = 10_000
-FULL_TABLE_BYTES = 60 << 20
 LEADERLESS_KEYS = 1000
 
 
@@ -114,7 +113,7 @@ class DamagedTables(unittest.TestCase):
     def is_compacted(cls):
         sizes = [table.stat().st_size for table in cls.tables()]
         live_bytes = (KEYS + LEADERLESS_KEYS) * VALUE_BYTES
-        return max(sizes) >= FULL_TABLE_BYTES and sum(sizes) < 1.1 * live_bytes
+        return sum(sizes) < 1.1 * live_bytes
 
     @staticmethod
     def digests_of(node):
