@@ -202,11 +202,12 @@ export function showLinks(cluster) {
 export const sendFault = (body) => call("", "v1/faults", { method: "POST", body });
 
 // Rules at the two ends of a link add up, so a new delay begins by removing the old rules.
-/** @type {(...commands: string[]) => Promise<void>} */
-async function inject(...commands) {
+// The commands of one step are sent together, so a frozen node holds up no other.
+/** @type {(...steps: (string | string[])[]) => Promise<void>} */
+async function inject(...steps) {
   try {
-    for (const body of commands) {
-      await sendFault(body);
+    for (const step of steps) {
+      await Promise.all([step].flat().map(sendFault));
     }
     render(byId("fault-error"));
   } catch (error) {
@@ -228,7 +229,7 @@ export function bindLinks() {
   keyspaceChoice.addEventListener("change", () => showLinks(shown));
   byId("map").addEventListener("click", select);
   byId("map").addEventListener("keydown", select);
-  onButton("isolation", ({ faults }) => inject(...faults.split(",")));
+  onButton("isolation", ({ faults }) => inject(faults.split(",")));
   byId("cut").addEventListener("click", () => inject(`cut ${selected}`));
   byId("heal").addEventListener("click", () => inject(`heal ${selected}`));
   byId("link-form").addEventListener("submit", (event) => {
