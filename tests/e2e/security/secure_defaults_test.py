@@ -92,7 +92,7 @@ class ProtectedMode(DefaultsTest):
 
 class LoneBootstrap(DefaultsTest):
     def grow_and_lose_the_first_disk(self, cluster, password, setting='requirepass = "first"',
-                                     is_configured=False):
+                                     is_configured=False, is_rolled_back=False):
         def join(node, **environment):
             self.launch(node, "--join", f"127.0.0.1:{self.port(1)}", "--port", str(self.port(node)),
                         "--data", self.path(f"node{node}"), KVORUM_PASSWORD="first", **environment)
@@ -107,6 +107,9 @@ class LoneBootstrap(DefaultsTest):
         if is_configured:
             self.stop(2)
             join(2, KVORUM_REQUIREPASS=password)
+        elif is_rolled_back:
+            self.stop(1)
+            self.start(1, KVORUM_REQUIREPASS=password)
         else:
             self.ask_as("first", 1, "ACL", "SETUSER", "default", "resetpass", ">" + password)
         for node in (1, 2, 3):
@@ -138,6 +141,9 @@ class LoneBootstrap(DefaultsTest):
 
     def test_it_stops_if_another_node_has_changed_requirepass(self):
         self.grow_and_lose_the_first_disk("a55", "second", is_configured=True)
+
+    def test_it_stops_if_its_requirepass_is_rolled_back(self):
+        self.grow_and_lose_the_first_disk("a55", "second", is_rolled_back=True)
 
     def test_it_stops_if_the_cluster_got_its_password_by_acl(self):
         self.grow_and_lose_the_first_disk("a55", "second", setting="")

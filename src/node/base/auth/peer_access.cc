@@ -186,9 +186,8 @@ std::optional<Bytes> PeerAccess::next_value() const {
     next.confirm(runtime_.self());
   }
   const auto& options = runtime_.options();
-  next.lone_settings.erase(options.self);
   if (options.members.size() == 1 && options.peers_use_passwords && !options.password.empty()) {
-    next.lone_settings[options.self] = options.password;
+    next.add_lone_setting(options.self, options.password);
   }
   next.finish(cluster_.membership.nodes());
   return next == *record_ ? std::nullopt : std::optional(next.encode());

@@ -11,6 +11,8 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kAdmissionPasswordsRecord = "peer-passwords";
+// For one node. Each costs a dial while a peer has none of the current passwords.
+constexpr std::size_t kMaxLoneSettings = 16;
 
 void put_passwords(Bytes& out, const std::vector<Bytes>& passwords) {
   put_varint(out, passwords.size());
@@ -39,7 +41,7 @@ std::optional<PeerPasswords> PeerPasswords::decode(ByteView value) {
   record.previous = take_passwords(reader);
   for (auto count = reader.varint(); count > 0 && reader.ok(); --count) {
     const NodeId node(reader.fixed<NodeId::rep>());
-    record.lone_settings[node] = reader.bytes();
+    record.lone_settings.emplace(node, reader.bytes());
   }
   while (reader.ok() && !reader.rest().empty()) {
     record.confirmed.emplace_back(reader.fixed<NodeId::rep>());
@@ -78,6 +80,15 @@ void PeerPasswords::change_to(std::vector<Bytes> passwords) {
 void PeerPasswords::confirm(NodeId node) {
   if (!has_node(confirmed, node)) {
     confirmed.insert(std::ranges::upper_bound(confirmed, node), node);
+  }
+}
+
+void PeerPasswords::add_lone_setting(NodeId node, const Bytes& setting) {
+  std::erase_if(lone_settings,
+                [&](const auto& one) { return one.first == node && one.second == setting; });
+  lone_settings.emplace(node, setting);
+  if (lone_settings.count(node) > kMaxLoneSettings) {
+    lone_settings.erase(lone_settings.lower_bound(node));
   }
 }
 

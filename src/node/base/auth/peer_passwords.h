@@ -19,8 +19,9 @@ struct PeerPasswords {
   std::vector<Bytes> current{Bytes()};  // sorted, and never empty
   std::vector<Bytes> previous;          // newest first
   std::vector<NodeId> confirmed;        // have stored `current`; sorted
-  // The `requirepass` of each member that would bootstrap alone after losing its disk.
-  std::map<NodeId, Bytes> lone_settings;
+  // The last values of `requirepass` of each member that would bootstrap alone after losing its
+  // disk, oldest first.
+  std::multimap<NodeId, Bytes> lone_settings;
 
   // An absent key is an empty value. Nothing: the value is damaged.
   static std::optional<PeerPasswords> decode(ByteView value);
@@ -29,6 +30,7 @@ struct PeerPasswords {
   // `passwords` are those of `default`.
   void change_to(std::vector<Bytes> passwords);
   void confirm(NodeId node);
+  void add_lone_setting(NodeId node, const Bytes& setting);
   // Drops the passwords that no member needs.
   void finish(const std::vector<NodeId>& members);
   std::vector<NodeId> awaited(const std::vector<NodeId>& members) const;
