@@ -171,9 +171,6 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   for (std::size_t i = 0; i < channels_.size(); ++i) {
     channels_[i]->start(i + 1);
   }
-  for (const auto& port : clients_) {
-    port->start(node, channels_);
-  }
   guard_.start();
   peers_.start(
       node, [this] { return hello(); }, [this](NodeId id) { return link(id); });
@@ -208,6 +205,22 @@ bool Server::Impl::awaits_members() {
   }
   options_.checks_members = !std::ranges::all_of(links_, &PeerLink::was_tried);
   return options_.checks_members;
+}
+
+// A handshake may show that this node was removed, or runs on an older copy of its disk, and would
+// lose the leaderless writes that it acknowledges. Until then, clients wait in the listen queue.
+void Server::Impl::accept_clients_when_due() {
+  if (accepts_clients_ || shutting_down_) {
+    return;
+  }
+  accepts_clients_ = std::ranges::any_of(links_, &PeerLink::is_up) ||
+                     std::ranges::all_of(links_, &PeerLink::was_tried);
+  if (!accepts_clients_) {
+    return;
+  }
+  for (const auto& port : clients_) {
+    port->start(*node_, channels_);
+  }
 }
 
 // All input of this turn is with the node: collects the effects and sends them on their ways.
@@ -265,6 +278,7 @@ void Server::Impl::turn() {
   if (out_.greet_again) {
     peers_.close_all();
   }
+  accept_clients_when_due();
   flush_clients();
   arm_timer(out_.wake_at);
 }

@@ -41,6 +41,7 @@ class Server::Impl {
   void use_tls();
   void use_peer_credentials();
   bool awaits_members();
+  void accept_clients_when_due();
   void turn();
   void flush_clients();
   std::vector<ClientSession*> list_sessions() const;
@@ -80,6 +81,7 @@ class Server::Impl {
   Instant wake_at_ = Instant::max();  // what the node wants
   Instant armed_ = Instant::max();    // what the timer is set to; never later
   bool read_first_ = false;           // the timer was late, and rings once more
+  bool accepts_clients_ = false;
   bool shutting_down_ = false;
   int exit_code_ = 0;
 };

@@ -4,6 +4,7 @@
 
 import os
 import re
+import select
 import signal
 import socket
 import unittest
@@ -152,6 +153,71 @@ class Changes(PeersTest):
         self.kill(2)
         wait_for(lambda: self.ask(1, "APPEND", "other", "") == 0, "a majority with node 1")
         self.assertEqual(self.ask(1, "GET", "k"), "v")
+
+    def test_founders_that_lose_all_their_disks_find_the_nodes_that_have_joined(self):
+        def start(node):
+            self.start(node, "--host", "127.0.0.1", "--bind-peers", "0.0.0.0",
+                       peers=self.peers(1, 2), KVORUM_PEER_SECRET="s" * 32, KVORUM_DATABASES="1")
+        for node in (1, 2, 3, 4, 5):
+            start(node)
+            if node > 1:
+                self.wait_until_ready(node)
+        run("members", "-p", self.port(1), "wait")
+        self.assertEqual(self.ask(1, "SET", "k", "v"), "OK")
+        self.lose_disk(1, 2)
+        self.wait_for_writes(3)
+        for node in (3, 4, 5):  # so that the founders meet each other first
+            self.servers[node].send_signal(signal.SIGSTOP)
+        for node in (1, 2):
+            start(node)
+        for node in (1, 2):
+            self.wait_for_log(node, f"link to node {3 - node} at 127.0.0.1:"
+                                    f"{self.port(3 - node) + 1000} is up")
+        for node in (3, 4, 5):
+            self.servers[node].send_signal(signal.SIGCONT)
+        self.wait_until_ready(1, 2)
+        self.assertEqual(self.ask(1, "GET", "k"), "v")
+
+    def test_only_a_keyspace_without_a_chosen_n_grows_with_the_cluster(self):
+        def replicas(name):
+            fields = self.ask(1, "KV.KEYSPACE", "DESCRIBE", name)
+            return dict(zip(fields[::2], fields[1::2]))["n"]
+        self.start(1, peers=self.peers(1), KVORUM_LEVEL="eventual", KVORUM_N="1",
+                   KVORUM_DATABASES="1")
+        self.wait_until_ready(1)
+        for name, option in (("single", "n=1"), ("plain", "w=1")):
+            self.ask(1, "KV.KEYSPACE", "CREATE", name, "leaderless", option)
+        self.assertEqual(self.ask(1, "SET", "k", "v"), "OK")
+        self.start(2, "--host", "127.0.0.1", peers=self.peers(1))
+        self.wait_until_ready(2)
+        run("members", "-p", self.port(1), "wait")
+        self.assertEqual([replicas(name) for name in ("main", "single", "plain", "fast")],
+                         [1, 1, 2, 2])
+        self.assertEqual(self.ask(2, "GET", "k"), "v")
+
+    def test_a_node_that_was_removed_while_it_was_down_acknowledges_no_write(self):
+        self.configure(["127.0.0.1"] * 3, "databases = 1")
+        for node in (1, 2, 3):
+            ServersTest.start(self, node)
+        self.wait_until_ready(1, 2, 3)
+        self.servers[3].terminate()
+        self.servers[3].wait(60)
+        wait_for(lambda: run("members", "-p", self.port(1), "remove", 3, "--force",
+                             check=False).returncode == 0, "the removal")
+        for node in (1, 2):  # as if they were far away
+            self.servers[node].send_signal(signal.SIGSTOP)
+        ServersTest.start(self, 3)
+        with wait_for(lambda: self.connect(3), "the data port") as client:
+            client.send("SELECT", "fast")
+            client.send("SET", "k", "lost")
+            select.select([client.sock], [], [], 0.3)
+            for node in (1, 2):
+                self.servers[node].send_signal(signal.SIGCONT)
+            with self.assertRaises((OSError, RespError)):
+                client.read()
+                client.read()
+        self.servers[3].wait(60)
+        self.assertIn("removed from the cluster", self.read("log3"))
 
     def test_recover_counts_empty_nodes_as_lost_and_they_join_afterwards(self):
         self.form(1, 2, 3)

@@ -20,7 +20,7 @@
 namespace kvorum::node {
 namespace {
 
-// A file that names one node may be that of a cluster that has grown, and whose other nodes redial.
+// The founders may have lost their disks after the cluster has grown, and its other nodes redial.
 constexpr Duration kWaitForJoiners = 2s;
 
 bool asks_for_vote(const raft::Message& message) {
@@ -220,7 +220,7 @@ void Bootstrap::tick() {
     if (!missing_nodes().empty() && !KVORUM_MUTANT(kFormAlone)) {
       return;
     }
-    if (membership_.nodes().size() == 1 && runtime_.options().peers_on_network &&
+    if (runtime_.options().peers_on_network &&
         runtime_.now().mono < runtime_.started() + kWaitForJoiners) {
       return;
     }

@@ -119,6 +119,12 @@ void KeyspaceChange::reply(Session& session) {
   }
 }
 
+void keep_replica_count(Keyspace& keyspace, const std::vector<NodeId>& founders) {
+  if (founders.size() < Keyspace().n) {
+    keyspace.place_on(founders);
+  }
+}
+
 Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& list) const {
   if (!keyspace.leaderless()) {
     keyspace.disks = deps_.metadata.later_disks();
@@ -138,6 +144,8 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
     if (!std::ranges::all_of(list.members, std::ranges::empty, &ClusterMember::zone)) {
       keyspace.placement.nodes.clear();  // it is planned again, across the zones
     }
+  } else if (keyspace.placement.wanted_n == 0) {
+    keep_replica_count(keyspace, deps_.membership.nodes());
   }
   return {};
 }

@@ -43,6 +43,9 @@ class KeyspaceChange final : public MetadataChange {
   bool is_late_ = false;
 };
 
+// Before the member list is stored: keeps a leaderless keyspace from growing with the cluster.
+void keep_replica_count(Keyspace& keyspace, const std::vector<NodeId>& founders);
+
 // Whether FLUSHALL in `chosen` empties `other`.
 bool flushes_all(const Keyspace& chosen, const Keyspace& other);
 

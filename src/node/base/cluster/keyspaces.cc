@@ -142,7 +142,9 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
     if (!keyspace) {
       return tl::unexpected(keyspace.error());
     }
-    const auto names_count = [](ByteView option) { return option.find('=') == 1; };
+    const auto names_count = [](ByteView option) {
+      return option.find('=') == 1 && option != "w=1" && option != "r=1";
+    };
     if (keyspace->leaderless() && std::none_of(args.begin() + 3, args.end(), names_count)) {
       keyspace->placement.wanted_n = Keyspace().n;  // a small cluster may grow
     }

@@ -6,6 +6,7 @@
 #include "model/cluster/meta.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
+#include "node/base/cluster/keyspace_change.h"
 #include "node/base/options.h"
 
 namespace kvorum::node {
@@ -28,6 +29,9 @@ KeyspaceTable Registration::first_keyspaces() const {
   for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
     auto database = runtime_.options().main;
     database.name = database_name(number);
+    if (database.leaderless() && runtime_.options().bootstrap_settings.contains("n")) {
+      keep_replica_count(database, membership_.nodes());
+    }
     table.add(std::move(database));
   }
   table.add(*parse_keyspace("fast", {"leaderless"}, membership_.nodes().size()));

@@ -328,7 +328,7 @@ void store_founders(KeyspaceTable& table, const Membership& membership) {
                             MemberState::kActive, list.members.size() < kMaxVoters});
   }
   for (auto& keyspace : table.keyspaces) {
-    if (!keyspace.leaderless()) {
+    if (!keyspace.leaderless() || !keyspace.placement.replicas.empty()) {
       continue;
     }
     // One that is on every node of a small cluster gets the default number of replicas as it grows.
