@@ -16,7 +16,8 @@
 namespace kvorum::kv {
 
 // A recovery or a restore begins a new epoch, whose sequence numbers count from a multiple of this.
-inline constexpr std::uint64_t kFeedEpochSize = 1'000'000'000;
+// It is odd if no lost entry can have the sequence number 0, which needs cluster version 21.
+inline constexpr std::uint64_t kFeedEpochSize = 500'000'000;
 inline std::uint64_t feed_epoch(StreamId id) { return id.seq / kFeedEpochSize; }
 
 // Never modified, only replaced. While a table has one, its key is a stream without a TTL

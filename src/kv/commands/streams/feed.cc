@@ -25,7 +25,7 @@ namespace {
 // These decide what replicas store, so changing them needs a new cluster version.
 constexpr std::size_t kMaxFeedValueBytes = std::size_t{16} << 10;
 constexpr std::uint64_t kFeedTrimBytes = std::uint64_t{64} << 10;
-constexpr std::uint64_t kMaxFeedEpoch = 9'000'000;  // a sequence number then fits into a double
+constexpr std::uint64_t kFeedEpochPairs = 9'000'000;  // a sequence number then fits into a double
 
 // Changes the stream of a table's feed. No other key may change while it exists.
 class FeedAppender {
@@ -44,7 +44,8 @@ class FeedAppender {
 
   // Never the current epoch, and never 0.
   void begin_epoch(std::uint64_t random) {
-    const auto next = 1 + (epoch() + random % (kMaxFeedEpoch - 1)) % kMaxFeedEpoch;
+    const auto pair = 1 + (epoch() / 2 + random % (kFeedEpochPairs - 1)) % kFeedEpochPairs;
+    const auto next = 2 * pair + (table_.has_exact_feed_positions() ? 1 : 0);
     first_id_ = {std::max(first_id_.ms, stream_.header().last_id.ms + 1), next * kFeedEpochSize};
   }
 

@@ -549,6 +549,21 @@ TEST_F(ChangeFeed, TheFirstEntryAfterARestoreBeginsAnEpoch) {
   EXPECT_THAT(run(read), StartsWith("-GAP"));
 }
 
+// The old cluster may have run on, and have given a reader an ID that is later than the restore.
+TEST_F(ChangeFeed, AnIdWithSequenceZeroIsLostAfterARestoreOfVersion20) {
+  start();
+  leader_.mark_restored();
+  follower_.mark_restored();
+  pass(10);
+  const auto begun = stream(leader_).header().last_id;
+  EXPECT_EQ(begun.seq % 1'000'000'000, 0U) << "as 0.8.0 numbers it";
+  pass(10);
+  run("SET a 1");
+  const auto read = "XREAD STREAMS changes " + std::to_string(begun.ms + 5);
+  EXPECT_THAT(run(read), HasSubstr("\"a\""));
+  EXPECT_THAT(run(read + "-0"), StartsWith("-GAP"));
+}
+
 TEST_F(ChangeFeed, EncodesEntriesOfAnyLength) {
   start("VALUES");
   for (const std::size_t size : {0, 70, 127, 128, 460, 512, 16'383, 16'384}) {

@@ -146,9 +146,9 @@ bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedR
     return false;
   }
   const auto seen = newest_id_up_to(*feed, id);
-  // Some libraries write a time as an ID. After a restore, it may also be one of the old cluster.
-  const bool is_time =
-      position.is_time || ((id.seq == 0 || id.seq == UINT64_MAX) && feed_epoch(seen) == 0);
+  // Some libraries write a time as an ID. It counts as a time unless a lost entry may have that ID.
+  const bool may_be_lost = feed_epoch(seen) != 0 && feed_epoch(seen) % 2 == 0;
+  const bool is_time = position.is_time || ((id.seq == 0 || id.seq == UINT64_MAX) && !may_be_lost);
   if (id > feed->header().last_id) {
     return reader == FeedReader::kConfirmed && !is_time;
   }

@@ -31,6 +31,19 @@ class FeedReaders : public FeedFixture {
   static std::string wait_after(const std::string& id) {
     return "XREAD BLOCK 0 STREAMS changes " + id;
   }
+  // A time after the last entry is a position, also with "-0". An ID that no entry has is lost.
+  void expect_time_as_id() {
+    const auto time = time_of(last_id(), 50);
+    cluster->run_for(100ms);
+    expect_ok("SET later v");
+    for (const auto& line :
+         {read_after(time), read_after(time + "-0"), wait_after(time + "-0"),
+          "XRANGE changes " + time + "-0 +", "XREVRANGE changes + " + time + "-0",
+          "XRANGE changes (" + time + "-0 +"}) {
+      EXPECT_THAT(feed_events(run(line)), ElementsAre("put later")) << line;
+    }
+    EXPECT_THAT(run(read_after(time + "-1")), StartsWith("-GAP"));
+  }
   // Every replica has the whole feed, and appends to it.
   void expect_feed_continues(std::size_t entries) {
     expect_ok("SET next v");
@@ -225,11 +238,9 @@ TEST_F(FeedReaders, ATimeMayBeWrittenAsAnId) {
   }
   restore(download(1));
   EXPECT_THAT(run(read_after(since)), StartsWith("-GAP"));
-  const auto later = time_of(last_id(), 50);
-  cluster->run_for(100ms);
-  expect_ok("SET later v");
-  EXPECT_THAT(feed_events(run(read_after(later))), ElementsAre("put later"));
-  EXPECT_THAT(run(read_after(later + "-0")), StartsWith("-GAP")) << "an ID of the old cluster";
+  expect_time_as_id();
+  restart_all();
+  expect_time_as_id();
 }
 
 TEST_F(FeedReaders, ATimeIsAPosition) {
@@ -378,6 +389,7 @@ TEST_F(FeedReaders, ARecoveryGivesAGapAlthoughThePositionSurvives) {
   EXPECT_THAT(feed_events(run("XRANGE changes " + id + " " + id)), ElementsAre("put kept"));
   EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
               ElementsAre("put kept", "start"));
+  expect_time_as_id();
 }
 
 TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
