@@ -8,6 +8,7 @@
 #include "health/decode.h"
 #include "health/field_decoder.h"
 #include "rdb/format.h"
+#include "rdb/writer.h"
 #include "text/units.h"
 #include "wire/resp.h"
 
@@ -262,7 +263,9 @@ Result<Snapshot> ReplicaLink::fetch_export(const std::vector<std::string>& mappi
       return reply.is_error() ? refusal(shown_as, reply.text) : Result<void>();
     });
   };
-  auto configured = configure("rdb-only", "1", "REPLCONF");
+  auto configured = configure("rdb-only", "1", "REPLCONF").and_then([&] {
+    return configure("capa", rdb::kOmissionsCapability, "REPLCONF");
+  });
   for (const auto& mapping : mappings) {
     configured = configured.and_then([&] { return configure("map-db", mapping, "--map-db"); });
   }

@@ -27,6 +27,8 @@ inline constexpr ByteView kOmittedFeedProperty = "%kvorum-omitted-feed:";
 inline constexpr ByteView kOmittedDetailProperty = "%kvorum-omitted-detail:";
 inline constexpr ByteView kOmittedFlagsProperty =
     "%kvorum-omitted-detail:the memcached flags of some keys, which Redis does not have";
+// After REPLCONF capa: the client reports the properties above to its user.
+inline constexpr ByteView kOmissionsCapability = "kvorum-omissions";
 // Followed by DATABASE=COUNT, for an ordered keyspace that has keys. The value is empty, because
 // earlier releases refuse to ignore an unknown field that has one.
 inline constexpr ByteView kKeyCountProperty = "kvorum-keys:";

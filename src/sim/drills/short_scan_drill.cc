@@ -22,7 +22,7 @@ void ShortScanDrill::request_export() {
   if (!nodes.empty() && cluster_.connect(nodes[random_.below(nodes.size())], conn,
                                          {[](ByteView) {}, [this, conn] { open_.erase(conn); }})) {
     open_.insert(conn);
-    cluster_.request(conn, "REPLCONF rdb-only 1\r\nSYNC\r\n");
+    cluster_.request(conn, "REPLCONF rdb-only 1 capa kvorum-omissions\r\nSYNC\r\n");
     cluster_.events().after(kExportTime, [this, conn] {
       if (open_.erase(conn) > 0) {
         cluster_.disconnect(conn);

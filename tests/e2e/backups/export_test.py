@@ -45,8 +45,7 @@ class Export(ClusterTest):
 
     def test_redis_loads_the_file_that_redis_cli_gets(self):
         fill(self.kvorum, Redis(self).reads_our_field_ttls())
-        send_all(self.kvorum, [("SET", "long", os.urandom(2 << 20)), ("FUNCTION", "LOAD", LIBRARY),
-                               ("SELECT", "fast"), ("SET", "leaderless", 1), ("SELECT", 0)])
+        send_all(self.kvorum, [("SET", "long", os.urandom(2 << 20)), ("FUNCTION", "LOAD", LIBRARY)])
         file = os.path.join(self.cluster.dir, "export.rdb")
         done = subprocess.run(["redis-cli", "-p", str(self.cluster.port(2)), "--rdb", file],
                               capture_output=True, text=True, check=True)
@@ -66,6 +65,20 @@ class Export(ClusterTest):
             with self.assertRaisesRegex(RespError, "already taking a backup"):
                 self.cluster.ask(2, "KV.BACKUP", "START")
         wait_for(lambda: self.cluster.ask(2, "KV.BACKUP", "START"), "the export to be cancelled")
+
+    def test_redis_cli_gets_an_error_instead_of_a_file_that_lacks_a_keyspace(self):
+        file = pathlib.Path(self.cluster.dir) / "export.rdb"
+        command = ["redis-cli", "-p", str(self.cluster.port(1)), "--rdb", file]
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "orders")
+        for name in ("orders", "fast"):
+            file.write_bytes(b"older")
+            send_all(self.kvorum, [("SELECT", name), ("SET", "k", "v")])
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            self.assertIn(f"kvorum export --map-db {name}=NUMBER", done.stderr)
+            self.assertEqual((done.returncode, file.read_bytes()), (1, b"older"))
+            self.kvorum.ask("DEL", "k")
+            subprocess.run(command, capture_output=True, check=True)
+            self.assertTrue(file.read_bytes().startswith(b"REDIS"))
 
     def test_export_names_omitted_keyspaces_and_includes_mapped_ones(self):
         file = pathlib.Path(self.cluster.dir) / "export.rdb"

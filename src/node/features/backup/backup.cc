@@ -1,6 +1,7 @@
 #include "node/features/backup/backup.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -20,7 +21,7 @@ std::shared_ptr<store::RowCursor> take_cursor(CapturedPartition& captured) {
 
 }  // namespace
 
-Backup::Backup(const Deps& deps, ConnId conn, Format format, DatabaseNumbers requested)
+Backup::Backup(const Deps& deps, ConnId conn, Format format, RdbRequest requested)
     : deps_(deps),
       conn_(conn),
       format_(format),
@@ -51,8 +52,15 @@ Result<std::optional<Bytes>> Backup::make_piece() {
     if (const auto begun = outcome->and_then([this] { return begin_file(); }); !begun) {
       return tl::unexpected(begun.error());
     }
-    phase_ = Phase::kOrdered;
-    open_streams();
+    phase_ = Phase::kProbing;
+  }
+  if (phase_ == Phase::kProbing) {
+    if (const auto probed = probe(); !probed) {
+      return tl::unexpected(probed.error());
+    }
+    if (phase_ == Phase::kProbing) {
+      return std::nullopt;
+    }
   }
   if (!exported_) {
     return tl::unexpected(exported_.error());
@@ -72,20 +80,62 @@ Result<std::optional<Bytes>> Backup::make_piece() {
 }
 
 Result<void> Backup::begin_file() {
-  const LeaderlessCopy::Deps copy_deps{deps_.runtime, deps_.cluster, deps_.pages};
   if (format_ == Format::kRdb) {
-    return RdbLayout::plan(cut_.keyspaces(), requested_, cut_.captured()).map([&](RdbLayout plan) {
-      rdb_ = std::move(plan);
-      leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_, rdb_.probed());
-      piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
-    });
+    return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured())
+        .map([&](RdbLayout plan) {
+          rdb_ = std::move(plan);
+          piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
+        });
   }
-  leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_);
   const auto first = header();
   has_notes_ = deps_.cluster.version.allows(kBackupNotesSince);
   time_ = first.time;
   encoder_.add(first, piece_);
   return {};
+}
+
+// SYNC can reply with an error only before the file's first byte, so omitted keys are sought now.
+Result<void> Backup::probe() {
+  const LeaderlessCopy::Deps copy_deps{deps_.runtime, deps_.cluster, deps_.pages};
+  if (format_ == Format::kRdb && !requested_.reads_omissions) {
+    if (!leaderless_) {
+      auto omitted = cut_.keyspaces();
+      std::erase_if(omitted.keyspaces,
+                    [this](const Keyspace& one) { return !rdb_.probed().contains(one.name); });
+      leaderless_.emplace(copy_deps, omitted, conn_, rdb_.probed());
+    }
+    if (auto whole = check_omissions(); !whole) {
+      return whole;
+    }
+    if (!leaderless_->is_done()) {
+      return leaderless_->next_page().map([this](const std::optional<LeaderlessCopy::Page>& page) {
+        if (page) {
+          deps_.runtime.yield(conn_);
+        }
+      });
+    }
+  }
+  leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_, rdb_.probed());
+  phase_ = Phase::kOrdered;
+  open_streams();
+  return {};
+}
+
+Result<void> Backup::check_omissions() const {
+  if (format_ != Format::kRdb || requested_.reads_omissions || !leaderless_) {
+    return {};
+  }
+  auto omitted = rdb_.omitted();
+  std::ranges::copy_if(rdb_.probed(), std::back_inserter(omitted), [this](const std::string& name) {
+    return leaderless_->may_have_keys(name);
+  });
+  if (!omitted.empty()) {
+    return fail(ErrorCode::kRefused,
+                "the file would lack the keyspace '{0}'; use kvorum export --map-db {0}=NUMBER",
+                omitted.front());
+  }
+  const auto warnings = leaderless_->warnings(true);
+  return warnings.empty() ? Result<void>() : fail(ErrorCode::kRefused, "{}", warnings.front());
 }
 
 void Backup::open_streams() {
@@ -229,8 +279,7 @@ void Backup::add_records(PartitionId id, RecordsPiece piece) {
 
 Result<void> Backup::read_leaderless() {
   if (!leaderless_ || leaderless_->is_done()) {
-    end_file();
-    return {};
+    return check_omissions().map([this] { end_file(); });
   }
   return leaderless_->next_page().and_then([this](const std::optional<LeaderlessCopy::Page>& page) {
     if (page && format_ == Format::kRdb) {
@@ -295,7 +344,7 @@ void Backup::drain(Output& out) {
   if (cut_.outcome() && !std::exchange(has_woken_, true)) {
     deps_.runtime.wake(conn_);
   }
-  if (phase_ == Phase::kLeaderless && leaderless_) {
+  if ((phase_ == Phase::kProbing || phase_ == Phase::kLeaderless) && leaderless_) {
     leaderless_->drain();
   }
   if (auto job = std::exchange(read_, std::nullopt)) {

@@ -29,7 +29,7 @@ class Backup {
   enum class Format : std::uint8_t { kBackup, kRdb };
 
   // `requested` is for an RDB file.
-  Backup(const Deps& deps, ConnId conn, Format format, DatabaseNumbers requested);
+  Backup(const Deps& deps, ConnId conn, Format format, RdbRequest requested);
 
   ConnId conn() const { return conn_; }
   // The time in the file's header. Empty until the cut is taken, for an RDB file, and once the
@@ -45,10 +45,12 @@ class Backup {
   void close(Output& out);
 
  private:
-  enum class Phase : std::uint8_t { kCutting, kOrdered, kLeaderless, kEnded };
+  enum class Phase : std::uint8_t { kCutting, kProbing, kOrdered, kLeaderless, kEnded };
 
   Result<std::optional<Bytes>> make_piece();
   Result<void> begin_file();
+  Result<void> probe();
+  Result<void> check_omissions() const;
   void open_streams();
   BackupHeader header();
   std::size_t piece_bytes() const;
@@ -62,7 +64,7 @@ class Backup {
   Deps deps_;
   ConnId conn_;
   Format format_;
-  DatabaseNumbers requested_;
+  RdbRequest requested_;
   RdbLayout rdb_;  // once the cut is taken
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;

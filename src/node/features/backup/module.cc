@@ -12,6 +12,7 @@
 #include "node/base/version.h"
 #include "node/features/backup/messages.h"
 #include "node/features/backup/sync_request.h"
+#include "rdb/writer.h"
 
 namespace kvorum::node {
 namespace {
@@ -85,24 +86,26 @@ void BackupModule::configure_sync(const Session& session, Args args, ReplyWriter
   }
   const auto earlier = wants_rdb_only_.find(session.id);
   bool rdb_only = earlier != wants_rdb_only_.end();
-  auto numbers = rdb_only ? earlier->second : DatabaseNumbers();
+  auto request = rdb_only ? earlier->second : RdbRequest();
   for (std::size_t i = 1; i < args.size(); i += 2) {
     if (same_word(args[i], "rdb-only") && args[i + 1] == "1") {
       rdb_only = true;
     } else if (same_word(args[i], "map-db")) {
       if (const auto added =
-              add_database_number(deps_.cluster.metadata.keyspaces(), args[i + 1], numbers);
+              add_database_number(deps_.cluster.metadata.keyspaces(), args[i + 1], request.numbers);
           !added) {
         return reply.error(added.error());
       }
-    } else if (!same_word(args[i], "capa")) {
+    } else if (same_word(args[i], "capa")) {
+      request.reads_omissions |= args[i + 1] == rdb::kOmissionsCapability;
+    } else {
       return refuse(reply, fmt::format("REPLCONF {} {} is not supported", kvorum::shown(args[i]),
                                        kvorum::shown(args[i + 1])));
     }
   }
   if (rdb_only) {
-    wants_rdb_only_[session.id] = std::move(numbers);
-  } else if (!numbers.empty()) {
+    wants_rdb_only_[session.id] = std::move(request);
+  } else if (!request.numbers.empty()) {
     return refuse(reply, "REPLCONF map-db needs REPLCONF rdb-only 1");
   }
   reply.status("OK");
@@ -118,7 +121,7 @@ Result<void> BackupModule::start_sync(ConnId conn) {
   return start(conn, Backup::Format::kRdb, wants_rdb_only_.at(conn));
 }
 
-Result<void> BackupModule::start(ConnId conn, Backup::Format format, DatabaseNumbers requested) {
+Result<void> BackupModule::start(ConnId conn, Backup::Format format, RdbRequest requested) {
   at_end_.erase(conn);
   if (!deps_.cluster.metadata.is_formed()) {
     return tl::unexpected(deps_.cluster.health.not_formed());

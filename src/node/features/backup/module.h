@@ -44,7 +44,7 @@ class BackupModule {
 
   void configure_sync(const Session& session, Args args, ReplyWriter& reply);
   Result<void> start_sync(ConnId conn);
-  Result<void> start(ConnId conn, Backup::Format format, DatabaseNumbers requested = {});
+  Result<void> start(ConnId conn, Backup::Format format, RdbRequest requested = {});
   Result<std::optional<Bytes>> next_piece(ConnId conn);
   void end(ByteView outcome);
   void on_marker(const BackupMessage& message, const BackupMarker& marker, NodeId from);
@@ -52,10 +52,10 @@ class BackupModule {
 
   Deps deps_;
   PageReader pages_;
-  std::unique_ptr<Backup> backup_;                    // one at a time
-  Timer expiry_{deps_.runtime.timers()};              // of a backup whose client is idle
-  std::map<std::uint64_t, BackupSource> sources_;     // by the marker's id
-  std::map<ConnId, DatabaseNumbers> wants_rdb_only_;  // each with its REPLCONF map-db
+  std::unique_ptr<Backup> backup_;                 // one at a time
+  Timer expiry_{deps_.runtime.timers()};           // of a backup whose client is idle
+  std::map<std::uint64_t, BackupSource> sources_;  // by the marker's id
+  std::map<ConnId, RdbRequest> wants_rdb_only_;
   std::map<ConnId, WallMs> downloaded_;  // the last file that each connection has read to its end
   std::set<ConnId> at_end_;  // their last backup is complete, and they may have requested ahead
   std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()

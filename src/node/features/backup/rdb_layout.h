@@ -19,6 +19,13 @@ namespace kvorum::node {
 // The database number of each keyspace, by its name.
 using DatabaseNumbers = std::map<std::string, std::uint32_t>;
 
+// What a client has asked for with REPLCONF.
+struct RdbRequest {
+  DatabaseNumbers numbers;
+  // It reports the properties that name missing data. Other clients get an error instead.
+  bool reads_omissions = false;
+};
+
 // Adds a "KEYSPACE=NUMBER" of REPLCONF map-db.
 Result<void> add_database_number(const KeyspaceTable& keyspaces, ByteView mapping,
                                  DatabaseNumbers& numbers);
@@ -30,6 +37,8 @@ class RdbLayout {
   static Result<RdbLayout> plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
                                 const std::map<PartitionId, CapturedPartition>& captured);
 
+  // The ordered keyspaces with keys that the file omits.
+  const std::vector<std::string>& omitted() const { return omitted_; }
   // The leaderless keyspaces that the file omits. Only their replicas know whether they have keys.
   const std::set<std::string>& probed() const { return probed_; }
   // The signature, the names of the omitted ordered keyspaces that have keys, the key counts, and
