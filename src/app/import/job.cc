@@ -26,6 +26,7 @@ namespace kvorum::app::importer {
 namespace {
 
 constexpr ByteView kStartOver = "Run the import again with --replace.";
+constexpr const char* kNoExpiry = "; its keys do not expire";
 
 constexpr const char* kPostponementNotice =
     "Until the import ends, the target's keys do not expire, and their TTLs show thousands of "
@@ -101,7 +102,7 @@ std::string destination_text(const TargetInfo& info) {
 
 int Job::run() {
   const auto done = connect()
-                        .and_then([this] { return plan_users(); })
+                        .and_then([this] { return read_users(); })
                         .and_then([this] { return options_.follow ? copy_and_follow() : copy(); })
                         .and_then([this] { return copy_users(); });
   const auto& written = options_.follow ? info_.databases : loaded_.databases;
@@ -168,14 +169,23 @@ Result<void> Job::inspect_selection(const SelectionFlags& flags) {
       });
 }
 
-Result<void> Job::plan_users() {
+Result<void> Job::read_users() {
   if (!options_.users && options_.acl_file.empty()) {
     return {};
   }
   return (options_.users ? fetch_users(*options_.server) : read_acl_file(options_.acl_file))
-      .and_then([this](const std::vector<SourceUser>& users) {
-        return UserImport::plan(users, *target_, info_, options_.replace);
-      })
+      .map([this](std::vector<SourceUser> users) { source_users_ = std::move(users); });
+}
+
+// A destination of --map-db counts as imported even if the source has no keys for it.
+Result<void> Job::plan_users(std::set<std::uint64_t> imported) {
+  if (!source_users_) {
+    return {};
+  }
+  for (const auto& mapping : options_.destinations) {
+    imported.insert(info_.mapping.target_of(mapping.first).value_or(mapping.first));
+  }
+  return UserImport::plan(*source_users_, *target_, info_, imported, options_.replace)
       .map([this](UserImport users) { users_ = std::move(users); });
 }
 
@@ -185,7 +195,8 @@ Result<void> Job::copy_users() {
   }
   state_ = fmt::format("The target has the data, but may lack users. {}", kStartOver);
   // The source's users may have changed while it was followed.
-  return (options_.follow ? plan_users() : Result<void>())
+  return (options_.follow ? read_users().and_then([this] { return plan_users(info_.databases); })
+                          : Result<void>())
       // Otherwise a later keyspace could take the number of a user's empty database.
       .and_then([this] { return create_databases(*target_, info_, users_->databases(), console_); })
       .and_then([this] { return users_->write(*target_, console_); })
@@ -292,6 +303,9 @@ Scope Job::scope_of(const Dataset& dataset) const {
 }
 
 Result<void> Job::load(const Dataset& dataset) {
+  if (auto planned = plan_users(scope_of(dataset).databases); !planned) {
+    return planned;
+  }
   if (options_.only && !options_.follow && dataset.summary().commands == 0) {
     if (auto checked = check_has_importable_key(dataset, info_, target_->now_ms(), console_);
         !checked) {
@@ -332,8 +346,9 @@ Result<void> Job::load(const Dataset& dataset) {
   auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
-    state_ = fmt::format("The target has an incomplete copy, with about {} of {}. {}",
+    state_ = fmt::format("The target has an incomplete copy, with about {} of {}{}. {}",
                          with_commas(counts.keys), counted(summary.keys, "key"),
+                         postponed_.restore(*target_, console_) ? "" : kNoExpiry,
                          advice_after(loaded.error()));
     return loaded;
   }
@@ -357,8 +372,6 @@ Result<void> Job::load(const Dataset& dataset) {
 
 // The commands of an append-only file.
 Result<void> Job::replay(const Dataset& dataset) {
-  state_ =
-      fmt::format("The target has an incomplete copy, whose keys do not expire. {}", kStartOver);
   const auto list = [this](const Replayer::Loss& loss) {
     console_.omit(fmt::format("database {}, command {} {}", loss.database, loss.command,
                               shown(loss.first_argument)),
@@ -383,10 +396,13 @@ Result<void> Job::replay(const Dataset& dataset) {
                      .map([](std::size_t) {});
     }
   }
-  return target_->drain()
-      .and_then([&] { return replayed; })
-      .and_then([this] { return postponed_.restore(*target_, console_); })
-      .map([&] { print_result(fmt::format("Replayed {}", counted(replayer.writes(), "write"))); });
+  replayed = target_->drain().and_then([&] { return replayed; });
+  const auto restored = postponed_.restore(*target_, console_);
+  state_ =
+      fmt::format("The target has an incomplete copy{}. {}", restored ? "" : kNoExpiry, kStartOver);
+  return (replayed ? restored : replayed).map([&] {
+    print_result(fmt::format("Replayed {}", counted(replayer.writes(), "write")));
+  });
 }
 
 // An append-only file has no final snapshot with which the results could be compared.
@@ -411,7 +427,7 @@ Result<void> Job::follow(Follower& follower) {
   const auto restored = postponed_.restore(*target_, console_);
   state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
                        target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
-                       restored ? "" : "; its keys do not expire",
+                       restored ? "" : kNoExpiry,
                        followed ? kStartOver : advice_after(followed.error()));
   return followed ? restored : followed;
 }

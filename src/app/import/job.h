@@ -23,7 +23,8 @@ class Job {
  private:
   Result<void> connect();
   Result<void> inspect_selection(const SelectionFlags& flags);
-  Result<void> plan_users();
+  Result<void> read_users();
+  Result<void> plan_users(std::set<std::uint64_t> imported);
   Result<void> copy_users();
   Result<void> copy();
   Result<void> copy_and_follow();
@@ -49,6 +50,7 @@ class Job {
   std::optional<SourceCluster> source_;
   std::vector<Part> files_;  // with --only-db, they are opened before the target is inspected
   std::optional<Keyspace> backup_keyspace_;
+  std::optional<std::vector<SourceUser>> source_users_;
   std::optional<UserImport> users_;
   PostponedDeadlines postponed_;
   std::string state_ = "Nothing was written.";  // follows an error message

@@ -19,13 +19,47 @@ std::string permissions_text(const access::User& user) {
   return to_text(bare);
 }
 
+// The name of a keyspace with keys that the import does not write to, or an empty string.
+Result<std::string> find_foreign_keyspace(Target& target, const TargetInfo& info,
+                                          const std::set<std::uint64_t>& imported) {
+  for (const auto& [number, name] : info.keyspaces) {
+    for (Bytes cursor; cursor != "0" && !imported.contains(number);) {
+      target.select(number);
+      const auto page =
+          target.call({"SCAN", cursor.empty() ? "0" : ByteView(cursor), "COUNT", "4096"});
+      if (!page) {
+        return tl::unexpected(page.error());
+      }
+      if (!page->elements.at(1).elements.empty()) {
+        return name;
+      }
+      cursor = page->elements.at(0).text;
+    }
+  }
+  return std::string();
+}
+
+void add_database(const access::Database& database, access::DatabaseSet& set) {
+  if (database.name.empty()) {
+    set.numbers.insert(*database.number);
+  } else {
+    set.names.emplace(database.name);
+  }
+}
+
 }  // namespace
 
 Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target& target,
-                                    const TargetInfo& info, bool replace) {
+                                    const TargetInfo& info, const std::set<std::uint64_t>& imported,
+                                    bool replace) {
+  const auto foreign = find_foreign_keyspace(target, info, imported);
+  target.select(0);  // a leaderless keyspace would refuse the import's functions
+  if (!foreign) {
+    return tl::unexpected(foreign.error());
+  }
   UserImport planned;
   for (const auto& user : users) {
-    planned.add(user, info);
+    planned.add(user, info, *foreign, imported);
   }
   const auto existing = target.call({"ACL", "LIST"});
   const auto own = existing.and_then([&](const auto&) { return target.call({"ACL", "WHOAMI"}); });
@@ -56,7 +90,8 @@ Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target
   return planned;
 }
 
-void UserImport::add(const SourceUser& source, const TargetInfo& info) {
+void UserImport::add(const SourceUser& source, const TargetInfo& info, const std::string& foreign,
+                     const std::set<std::uint64_t>& imported) {
   std::vector<Bytes> mapped;
   for (const auto& rule : source.rules) {
     const auto parts = map_select_rule(rule, source.name, info);
@@ -70,6 +105,17 @@ void UserImport::add(const SourceUser& source, const TargetInfo& info) {
   }
   for (auto& selector : user.selectors) {
     selector.databases = map_databases(selector.databases, source.name, info);
+    if (selector.databases.all && !foreign.empty() && source.name != access::kDefaultUser) {
+      selector.databases.all = false;
+      for (const auto number : imported) {
+        add_database(use_database(number, info), selector.databases);
+      }
+      omissions_.emplace_back(
+          fmt::format("the access of the user {} to all databases", shown(source.name)),
+          fmt::format("the keyspace {} has other data, so the user has only the imported "
+                      "databases; ACL SETUSER can add more with db= or alldbs",
+                      foreign));
+    }
   }
   if (source.name == access::kDefaultUser) {
     default_ = std::move(user);
@@ -79,7 +125,6 @@ void UserImport::add(const SourceUser& source, const TargetInfo& info) {
 }
 
 // A number without a destination is dropped, because in the target it stands for other data.
-// The result has a name only if the destination is not a numbered database.
 std::optional<access::Database> UserImport::map_database(std::uint32_t number, ByteView user,
                                                          const TargetInfo& info) {
   const auto destination = info.mapping.target_of(number);
@@ -89,8 +134,13 @@ std::optional<access::Database> UserImport::map_database(std::uint32_t number, B
         fmt::format("that database has no destination; name one with --map-db {}=NAME", number));
     return std::nullopt;
   }
-  databases_.insert(*destination);
-  const auto id = static_cast<std::uint32_t>(*destination);
+  return use_database(*destination, info);
+}
+
+// The result has a name only if the destination is not a numbered database.
+access::Database UserImport::use_database(std::uint64_t destination, const TargetInfo& info) {
+  databases_.insert(destination);
+  const auto id = static_cast<std::uint32_t>(destination);
   const auto found = info.keyspaces.find(id);
   const bool is_named = found != info.keyspaces.end() && found->second != database_name(id);
   return access::Database{id, is_named ? ByteView(found->second) : ByteView()};
@@ -100,11 +150,8 @@ access::DatabaseSet UserImport::map_databases(const access::DatabaseSet& source,
                                               const TargetInfo& info) {
   access::DatabaseSet mapped{.all = source.all, .names = source.names};
   for (const auto number : source.numbers) {
-    const auto database = map_database(number, user, info);
-    if (database && database->name.empty()) {
-      mapped.numbers.insert(*database->number);
-    } else if (database) {
-      mapped.names.emplace(database->name);
+    if (const auto database = map_database(number, user, info)) {
+      add_database(*database, mapped);
     }
   }
   return mapped;

@@ -19,9 +19,10 @@ namespace kvorum::app::importer {
 class UserImport {
  public:
   // Writes nothing. Without `replace`, it fails if the target has one of the users with other
-  // rules.
+  // rules. If the target has keys outside the `imported` databases, no user gets all databases.
   static Result<UserImport> plan(const std::vector<SourceUser>& users, Target& target,
-                                 const TargetInfo& info, bool replace);
+                                 const TargetInfo& info, const std::set<std::uint64_t>& imported,
+                                 bool replace);
 
   // The target's databases that the users' rules name. Some may not exist yet.
   const std::set<std::uint64_t>& databases() const { return databases_; }
@@ -30,7 +31,9 @@ class UserImport {
   Result<std::uint64_t> write(Target& target, Console& console) const;
 
  private:
-  void add(const SourceUser& source, const TargetInfo& info);
+  void add(const SourceUser& source, const TargetInfo& info, const std::string& foreign,
+           const std::set<std::uint64_t>& imported);
+  access::Database use_database(std::uint64_t destination, const TargetInfo& info);
   access::DatabaseSet map_databases(const access::DatabaseSet& source, ByteView user,
                                     const TargetInfo& info);
   std::vector<Bytes> map_select_rule(ByteView rule, ByteView user, const TargetInfo& info);

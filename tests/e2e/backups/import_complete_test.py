@@ -353,6 +353,27 @@ class Users(CompleteTest):
         self.expect(code, text, self.file, "--acl-file", self.write("users.acl", lines.encode()),
                     *flags)
 
+    def test_a_user_gets_no_access_to_the_other_data_of_the_target(self) -> None:
+        self.file.write_bytes(rdb_file(b"\xfe\1" + key("k") + library(1)))
+        acl = self.write("users.acl", b"user shop on >pw ~* +@all (~* +get)\nuser watch db=0")
+        flags = (self.file, "--acl-file", acl, "--replace", "--map-db", "5=2")
+        self.expect(0, "Imported 2 users", *flags)
+        self.assertNotIn("db=", self.users()[0])
+        for keyspace in ("main", "fast"):
+            self.kvorum.ask("SELECT", keyspace)
+            self.kvorum.ask("SET", "secret", "v")
+            self.expect(1, f"shop to all databases: the keyspace {keyspace} has other data", *flags)
+            self.assertEqual(re.findall(r"db=\S+", " ".join(self.users())),
+                             ["db=1,2", "db=1,2", "db=0"])
+            with self.cluster.connect(2) as shop:
+                shop.ask("AUTH", "shop", "pw")
+                with self.assertRaisesRegex(RespError, "NOPERM"):
+                    shop.ask("SELECT", keyspace)
+                    shop.ask("GET", "secret")
+                shop.ask("SELECT", 1)
+                self.assertEqual(shop.ask("GET", "k"), "v")
+            self.kvorum.ask("DEL", "secret")
+
     def test_an_empty_database_of_a_user_is_created(self) -> None:
         self.import_acl(0, "Created database 9", "user shop on >pw ~* db=9 +@all")
         with self.cluster.connect(2) as shop:

@@ -4,6 +4,7 @@
 import gzip
 import lzma
 import random
+import signal
 import subprocess
 import unittest
 
@@ -73,6 +74,22 @@ class AppendOnlyFiles(ImportTest):
         self.assertEqual(self.kvorum.ask("MGET", "base", "renewed", "expired"), ["v", "vw", None])
         self.assertEqual(self.kvorum.ask("PEXPIRETIME", "base"), future)
         self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"), [future, -2])
+
+    def test_an_interrupted_import_leaves_the_real_ttls(self):
+        future = 1 << 42
+        key = b"\xfc" + future.to_bytes(8, "little") + b"\0\1k\1v"
+        for content in (aof(f"SET k v PXAT {future}") + aof("INCR n") * 400_000,
+                        rdb_file(key + b"".join(b"\0\7%07d\1v" % i for i in range(400_000)))
+                        + aof("INCR n")):
+            self.kvorum.ask("FLUSHALL")
+            self.file.write_bytes(content)
+            process = self.enterContext(subprocess.Popen(
+                self.command(self.file), stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                text=True))
+            self.addCleanup(process.kill)
+            wait_for(lambda: self.kvorum.ask("EXISTS", "k"), "the first key")
+            self.finish(process, 1, "incomplete copy", signal.SIGTERM)
+            self.assertEqual(self.kvorum.ask("PEXPIRETIME", "k"), future)
 
     def test_fields_of_a_hash_that_shrinks_at_the_activation_get_their_own_deadlines(self):
         future, kept = 1 << 42, [f"kept{i}" for i in range(20)]
