@@ -9,9 +9,14 @@
 namespace kvorum::node {
 namespace {
 
-// After `sunsubscribe`, ioredis would receive nothing until some other command is redirected. It
-// does reload the map and subscribe again when this connection closes.
-bool ignores_sunsubscribe(const Session& session) {
+// Other libraries would silently receive nothing more. They do notice a closed connection.
+bool follows_sunsubscribe(const Session& session) {
+  const auto& library = session.client.library_name;
+  return library.starts_with("node-redis") || library.starts_with("Glide");
+}
+
+// Once ioredis has reloaded its map, it also subscribes at the master, and gets messages twice.
+bool needs_master(const Session& session) {
   return session.name.starts_with("ioredis-cluster(ssubscriber)");
 }
 
@@ -24,7 +29,7 @@ void MovedChannels::tick() {
       !KVORUM_MUTANT(kKeptShardChannel)) {
     for (auto* session : sessions_.select([&](const Session& one) {
            return one.door == Door::kCluster &&
-                  (revision != checked_ || (ignores_sunsubscribe(one) && added.contains(one.id)));
+                  (revision != checked_ || (needs_master(one) && added.contains(one.id)));
          })) {
       check(*session);
     }
@@ -40,7 +45,7 @@ void MovedChannels::check(Session& session) {
       continue;
     }
     const bool is_lost = history.has_covered(id, checked_);
-    if (ignores_sunsubscribe(session) && (is_lost || slots_.owner(id))) {
+    if (is_lost ? !follows_sunsubscribe(session) : needs_master(session) && slots_.owner(id)) {
       return subscriptions_.disconnect({session.id}, "another node owns their shard channels");
     }
     if (is_lost) {

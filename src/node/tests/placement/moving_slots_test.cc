@@ -159,7 +159,8 @@ TEST_F(MovingSlotsTest, ACountFailsOnceAfterALoss) {
 TEST_F(MovingSlotsTest, OnlyTheSubscriptionsOfLostSlotsEnd) {
   auto one = client(1);
   TestClient ordinary(*cluster, 1, "0");
-  for (const auto* line : {"SSUBSCRIBE a", "SSUBSCRIBE b", "SSUBSCRIBE d", "SUBSCRIBE a"}) {
+  for (const auto* line : {"CLIENT SETINFO LIB-NAME node-redis", "SSUBSCRIBE a", "SSUBSCRIBE b",
+                           "SSUBSCRIBE d", "SUBSCRIBE a"}) {
     one.ask(line);
   }
   ordinary.ask("SSUBSCRIBE a");
@@ -169,6 +170,22 @@ TEST_F(MovingSlotsTest, OnlyTheSubscriptionsOfLostSlotsEnd) {
   EXPECT_THAT(one.last(), HasSubstr(R"("sunsubscribe" "a" 2)"));
   EXPECT_THAT(client(2).packet({"SPUBLISH a m", "SPUBLISH b m", "SPUBLISH d m", "PUBLISH a m"}),
               ElementsAre("1", "1", "1", "1"));
+}
+
+TEST_F(MovingSlotsTest, ALibraryThatMayIgnoreSunsubscribeIsDisconnectedOnce) {
+  const auto subscribe = [this](const std::string& channel) {
+    auto one = client(1);
+    one.packet({"CLIENT SETINFO LIB-NAME redis-py", "SSUBSCRIBE " + channel});
+    return one;
+  };
+  const auto moved = subscribe("a").conn();
+  subscribe("b");
+  move(4, 1, 2);
+  auto again = subscribe("a");
+  move(3, 2, 1);
+  EXPECT_THAT(connections(1).closed, ElementsAre(moved));
+  EXPECT_EQ(client(2).ask("SPUBLISH a message"), "1");
+  EXPECT_THAT(again.last(), HasSubstr(R"("a" "message")"));
 }
 
 TEST_F(MovingSlotsTest, AnIoredisSubscriberIsDisconnected) {

@@ -61,6 +61,10 @@ void ShardSubscribers::poll(Subscriber& subscriber) {
       on_push(subscriber, push);
     });
     caller_.send(subscriber.conn, {"HELLO", "3"}, Caller::kNoTimeout, [](const wire::Reply&) {});
+    if (subscriber.node != NodeId(2)) {  // that one is disconnected when a slot moves
+      caller_.send(subscriber.conn, {"CLIENT", "SETINFO", "LIB-NAME", "node-redis"},
+                   Caller::kNoTimeout, [](const wire::Reply&) {});
+    }
   }
   for (const auto& channel : channels_) {
     if (subscriber.table.owns(subscriber.node, slot_of(channel)) &&
