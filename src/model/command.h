@@ -158,9 +158,13 @@ enum CommandFlag : std::int32_t {
   kUsesReserve = 1 << 5,  // with kLimitsGrowth: up to the ceiling
   // XGROUP, XREADGROUP, XCLAIM, XAUTOCLAIM and kCreateFeed, from cluster version 21 on.
   kFeedRules21 = 1 << 5,
+  kChecksIdleTime = 1 << 5,  // OBJECT, from cluster version 21 on
   kIfLess = 1 << 5,
   kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,
+  // A transaction or KV.ONCE, on its way to the leader: a part of it may exceed its memory limit,
+  // so the leader evaluates it, and can undo all parts. Applying an entry ignores it.
+  kMayExceedMemory = 1 << 6,
   kExpectAbsent = 1 << 7,
   kByDigest = 1 << 7,     // kSet with kIfEqual: the value's digest is compared
   kRelativeTtl = 1 << 8,  // number = ms from the entry's stamp
@@ -237,6 +241,9 @@ inline std::size_t value_limit_of(const Command& command, std::size_t configured
 
 inline bool limits_growth(const Command& command) {
   return (is_transaction(command.op) || is_once(command.op)) && command.has(kLimitsGrowth);
+}
+inline bool may_exceed_memory(const Command& command) {
+  return (is_transaction(command.op) || is_once(command.op)) && command.has(kMayExceedMemory);
 }
 
 inline bool closes_client(const Command& command) {

@@ -125,6 +125,11 @@ void object(const CallStep& step) {
                   "An LFU maxmemory policy is not selected, access frequency not tracked. Scripts "
                   "and transactions cannot read it");
   }
+  if (word == "IDLETIME" && !is_tracked && !legacy::invents_idle_time(step.command)) {
+    return refuse(step,
+                  "An LRU or LFU maxmemory policy is not selected, idle time not tracked. Scripts "
+                  "and transactions cannot read it");
+  }
   step.reply.integer(word == "REFCOUNT" ? 1 : is_tracked ? step.command.number2 : 0);
 }
 

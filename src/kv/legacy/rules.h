@@ -117,6 +117,9 @@ inline bool lacks_scan_novalues(const Command& command) { return predates_versio
 // FREQ is an unknown subcommand of OBJECT.
 inline bool lacks_object_freq(const Command& command) { return predates_version6(command); }
 
+// OBJECT IDLETIME returns 0 if the idle time is unknown.
+inline bool invents_idle_time(const Command& command) { return !command.has(kChecksIdleTime); }
+
 // The options that Redis 7.4 to 8.8 and Valkey 9 added to older calls are errors: NX and XX of
 // HSETEX, NOSCORES, AGGREGATE COUNT, BYPOLYGON, BITCOUNT with a start but no end, the ID "+" and
 // CLAIM in stream reads, and KEEPREF, DELREF, ACKED, IDMP and IDMPAUTO in XADD and XTRIM.

@@ -33,6 +33,7 @@ class FeatureVersion {
 };
 
 inline constexpr FeatureVersion kFeedRulesSince{21};
+inline constexpr FeatureVersion kIdleTimeErrorSince{21};
 inline constexpr FeatureVersion kPeerPasswordsSince{21};
 inline constexpr FeatureVersion kClockOffsetsSince{21};
 inline constexpr FeatureVersion kElementLifetimesSince{21};

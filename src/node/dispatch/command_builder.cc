@@ -81,6 +81,10 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
       command.flags |= kFeedRules21;
     }
   }
+  if (command.op == Op::kAsk && static_cast<Call>(command.number) == Call::object &&
+      version_.allows(kIdleTimeErrorSince)) {
+    command.flags |= kChecksIdleTime;
+  }
   if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {
     command.flags |= kv::kOptionalChecksum;
     kv::mark_sparse_restore(command);

@@ -28,7 +28,8 @@ OWN_REPLY = re.compile(r".*HELP|.*SCAN|.*RAND|SPOP|DUMP|P?TTL|P?EXPIRETIME|OBJEC
 # What docs/developing/migrating.md lists, as patterns for "request => our reply".
 KNOWN = re.compile("|".join([
     r"(LATENCY GRAPH|CONFIG REWRITE|SCRIPT DEBUG|MEMORY (DOCTOR|MALLOC|PURGE|STATS))",
-    r"COPY .* stays in its database", r".*invalid cursor", r"OBJECT FREQ", r"GETEX.*not an integer",
+    r"COPY .* stays in its database", r".*invalid cursor", r"OBJECT (FREQ|IDLETIME)",
+    r"GETEX.*not an integer",
     r"MEMORY USAGE", r"BITCOUNT \S* \S* => ", r"Z.* AGGREGATE COUNT",
     r"(OBJECT|MEMORY) .*(wrong number of arguments|HELP)", r".*drawn with repeats",
     r"(H|GETEX).*invalid expire time", r"(H|LSET).*922337203685477580",

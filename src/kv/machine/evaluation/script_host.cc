@@ -339,6 +339,9 @@ Result<void> ScriptHost::prepare(Command& command) {
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
     mark_sparse_restore(command);
+    if (static_cast<Call>(command.number) == Call::object) {
+      command.flags |= kChecksIdleTime;
+    }
     // The calls of a script share one version, so each needs a seed of its own.
     command.number2 =
         finds_keys(command) ? command_.number2 : static_cast<std::uint32_t>(random_.next());

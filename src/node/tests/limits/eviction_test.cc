@@ -4,8 +4,9 @@
 
 #include <sstream>
 
+#include "kv/machine/machine.h"
 #include "kv/storage/table.h"
-#include "node/tests/test_cluster.h"
+#include "node/tests/test_client.h"
 
 namespace kvorum::node::eviction_test {
 namespace {
@@ -268,6 +269,20 @@ TEST_F(EvictionTest, ObjectReportsIdleTimeAndFrequency) {
   cluster.ask(leader, "GET k000");
   EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ k000"), "6");
   EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ absent"), "nil");
+}
+
+TEST_F(EvictionTest, AnUnknownIdleTimeIsAnError) {
+  fill('k', 1);
+  cluster.run_for(3s);
+  const auto is_unknown = HasSubstr("idle time not tracked");
+  EXPECT_THAT(cluster.ask(leader, "OBJECT IDLETIME k000"), is_unknown);
+  EXPECT_EQ(cluster.ask(leader, "OBJECT IDLETIME absent"), "nil");
+  limit("allkeys-lru");
+  TestClient client(cluster, follower, "main");
+  for (const auto* const other : {"PING", "SET other 1"}) {
+    EXPECT_THAT(client.packet({"MULTI", other, "OBJECT IDLETIME k000", "EXEC"}).back(), is_unknown);
+  }
+  EXPECT_THAT(client.ask("EVAL return(redis.call('OBJECT','IDLETIME','k000')) 0"), is_unknown);
 }
 
 TEST_F(EvictionTest, RestoreSetsIdleTimeAndFrequencyOnEveryNode) {
