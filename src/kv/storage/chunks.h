@@ -109,6 +109,7 @@ class Chunks {
 
   const Sums& sums() const { return top_.sums; }
   std::uint64_t size() const { return top_.sums.elements; }
+  static constexpr std::size_t kHugeBytes = std::size_t{32} << 10;
   // Whether it has had an element above kHugeBytes since it was created or loaded.
   bool may_have_huge_element() const { return may_have_huge_element_; }
   static std::uint64_t memory_of(const Sums& sums);
@@ -205,7 +206,6 @@ class Chunks {
  private:
   friend class Rewriter;
   friend class Scrubber;
-  static constexpr std::size_t kHugeBytes = std::size_t{32} << 10;
 
   // What happens to one chunk.
   struct Edit {

@@ -5,8 +5,25 @@
 
 #include "commands/arguments.h"
 #include "kv/base/job_shape.h"
+#include "node/replication/ordered/transaction_size.h"
+#include "node/replication/ordered/write.h"
 
 namespace kvorum::node {
+
+void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
+  if (request.kind != OrderedWrite::kKind || !request.partition) {
+    return;
+  }
+  auto& target = static_cast<const OrderedWrite&>(request).target();
+  const auto* const table = target.is_locked() ? nullptr : &target.machine().table();
+  const auto is_large = [&](const Command& write) {
+    return is_transaction(write.op) &&
+           may_fail_in_part(write, table, target.reply_turns().growth());
+  };
+  if (is_once(command.op) ? is_large(decoded(command.args[0])) : is_large(command)) {
+    command.flags |= kMayExceedMemory;
+  }
+}
 
 Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Request& old) const {
   Command command;

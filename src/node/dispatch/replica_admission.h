@@ -38,6 +38,9 @@ class ReplicaAdmission final : public CallAdmission {
     if (limits_growth(command)) {
       deps_.admission.grant_reserve(session, command);
     }
+    if (is_transaction(command.op) || is_once(command.op)) {
+      mark_if_large(command, request);
+    }
     deps_.admission.once_room.on_dispatched(command, request);
   }
   // Follows prepare(), except for a rerouted request.
@@ -57,6 +60,7 @@ class ReplicaAdmission final : public CallAdmission {
   bool needs_confirmation(Command& once, PartitionId partition) override;
 
  private:
+  static void mark_if_large(Command& command, const Request& request);
   Result<RequestPtr> route(Session& lane, Command& command, const Terms& terms, bool touches,
                            Instant arrived);
 

@@ -235,7 +235,7 @@ class BatchEvaluation {
       return work::copy(effects.reply);
     });
     auto logged = command;
-    logged.flags &= ~static_cast<std::uint32_t>(kLimitsGrowth | kUsesReserve);
+    logged.flags &= ~static_cast<std::uint32_t>(kLimitsGrowth | kUsesReserve | kMayExceedMemory);
     if (refusal) {
       return add_once_refusal(logged, *refusal, out);
     }

@@ -122,7 +122,8 @@ void encode_in_steps(const Command& command, Bytes& out) {
 }
 
 bool needs_evaluation(const Command& command) {
-  return limits_growth(command) || any_command(command, [](const Command& one) {
+  return limits_growth(command) || may_exceed_memory(command) ||
+         any_command(command, [](const Command& one) {
            return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated) &&
                   !is_integer_increx(one);
          });

@@ -15,6 +15,7 @@
 #include "kv/machine/evaluation/script_host.h"
 #include "kv/storage/undo.h"
 #include "model/keys.h"
+#include "model/keyspaces/limit_advice.h"
 #include "model/transaction.h"
 
 namespace kvorum::kv {
@@ -25,6 +26,12 @@ constexpr std::int64_t kScriptSearchNs = 10'000;  // a miss visits every partiti
 
 bool is_call_of(const Command& command, Call call) {
   return command.op == Op::kCall && command.number == static_cast<std::int64_t>(call);
+}
+
+// Also if it has ended a script.
+bool is_memory_refusal(ByteView reply) {
+  return is_recorded_error(reply) &&
+         recorded_error(reply).detail.find(raise_advice("command_memory_bytes")) != Bytes::npos;
 }
 
 // Queue libraries delete every key that a job could have, and most of them do not exist. Returns
@@ -235,9 +242,16 @@ void Runner::run_transaction(const Command& transaction, Bytes& out) {
   if (!conditions_hold(transaction, *table_)) {
     return reply.nil_array();
   }
+  if (version_ != Version() && is_oversized(transaction, *table_)) {
+    return reply.error(over_memory_limit(std::size_t{transaction.memory_limit_kb} << 10));
+  }
   reply.array(static_cast<std::size_t>(transaction.number));
   each_command(transaction, [&](const Command& command) {
+    const auto start = out.size();
     run(command, out);
+    if (!failure_ && version_ != Version() && is_memory_refusal(ByteView(out).substr(start))) {
+      failure_ = over_memory_limit(state_.options.command_memory_bytes);
+    }
     return within_limits();
   });
 }
