@@ -158,6 +158,7 @@ void Replica::sweep() {
   scripts_.running.tick();
   dispatch_.monitor.tick();
   admission_.permits.tick();
+  admission_.workers.tick();
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   leaderless_.replica.set_move_slowdown(runtime_.pacer().worst_slowdown());

@@ -3,7 +3,6 @@
 import sys
 
 from celery import Celery
-from celery.exceptions import Reject
 
 import jobs
 
@@ -12,16 +11,12 @@ perform = app.task(name="perform")(jobs.perform)
 attempt = app.task(name="attempt")(jobs.attempt)
 
 
-# A retry is a plain push, which a full node refuses. docs/developing/celery.md has this remedy.
-@app.task(name="retried", bind=True, acks_late=True)
+@app.task(name="retried", bind=True)
 def retried(self, *arguments):
     try:
         jobs.attempt(*arguments)
     except RuntimeError as error:
-        try:
-            self.retry(exc=error, countdown=1)
-        except Reject as refusal:
-            raise Reject(refusal.reason, requeue=True) from error
+        self.retry(exc=error, countdown=1)
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ enum class Writer : std::uint8_t {
   kOther,       // it may store a job's result
   kBookkeeper,  // it updates hashes, sets or sorted sets, takes a lock, or also removes data
   kConsumer,    // a script that removes or moves data
+  kFinisher,    // a script that ends a running job (kv/base/job_libraries.h)
 };
 
 struct ScriptEffect {

@@ -51,7 +51,7 @@ async function work() {
   };
   const record = (job) => appendFileSync("done.log", `${job.data.number}\n`);
   if (results) {
-    // A paused worker gets errors, and its last job runs again once it has stalled.
+    // A paused worker gets errors when it asks for a job.
     const runAndRecord = (job) => run(job).then(() => record(job));
     new Worker("jobs", runAndRecord, { connection }).on("error", console.error);
   } else {

@@ -75,6 +75,10 @@ class AtALimit:
         while left := missing():
             self.await_workers(lambda left=left: missing() < left, f"the jobs {sorted(left)}")
         self.assertEqual(self.info("workers_paused"), 0)
+        self.assertEqual(self.finished_jobs(), len(KINDS), "each job has succeeded once")
+        if library == "bullmq":
+            wait_for(lambda: self.cluster.ask(1, "LLEN", "bull:jobs:active") == 0, "the last end")
+            self.assertEqual(self.finished_jobs(), len(KINDS), "no job has stalled")
 
     def status(self):
         return run("status", "--data", self.cluster.data, check=False).stdout

@@ -33,6 +33,7 @@ class ScriptGrowth {
   void before_first_write(const cmd::CommandSpec& write) {
     begins_by_taking_ = !write.has(cmd::kDenyOom) || write.behavior.growth == cmd::Growth::kMove;
   }
+  void on_end_of_job() { ends_job_ = true; }
   void after_call(const Command& call, const Table& table) {
     const auto& spec = cmd::spec_of(call);
     const auto& behavior = spec.behavior;
@@ -64,8 +65,11 @@ class ScriptGrowth {
     // BullMQ appends an event when it enqueues a job, but also when it updates one.
     const bool enqueues = has_pushed_ || (has_appended_ && adds_keys);
     const auto writer = enqueues ? kProducer : adds_keys ? kOther : kBookkeeper;
-    return {begins_by_taking_ || is_consumer(table) ? kConsumer : writer, takes_job_, adds_keys,
-            table.logical_bytes() > bytes_before_,
+    const bool consumes = begins_by_taking_ || is_consumer(table);
+    return {ends_job_  ? kFinisher
+            : consumes ? kConsumer
+                       : writer,
+            takes_job_, adds_keys, table.logical_bytes() > bytes_before_,
             is_at_maxmemory ? std::optional(table.logical_bytes()) : std::nullopt};
   }
 
@@ -90,6 +94,7 @@ class ScriptGrowth {
   std::uint64_t last_bytes_;
   std::uint64_t last_digest_;
   bool begins_by_taking_ = false;
+  bool ends_job_ = false;
   bool has_consumed_ = false;
   bool has_lease_ = false;
   bool has_read_range_ = false;

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "base/sha1.h"
 #include "base/work.h"
+#include "kv/base/job_libraries.h"
 #include "kv/base/kept_reply.h"
 #include "kv/base/node_host.h"
 #include "kv/base/number.h"
@@ -210,13 +211,16 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     sorted_keys_.assign(declared_keys_.begin(), declared_keys_.end());
     std::ranges::sort(sorted_keys_);
   }
+  std::vector<ByteView> changed_args;
   if (may_write_ && options.is_limit_reached && options.is_limit_reached()) {
     growth_.emplace(*runner_.table_, declared_keys_);
+    changed_args = prepare_end_of_job(source.text, args.subspan(keys));
   }
+  const auto script_args = changed_args.empty() ? args.subspan(keys) : std::span(changed_args);
   runner_.supervisor_.set_script(&command_);
-  auto outcome = script::run({source.id, source.text, source.function, args.first(keys),
-                              args.subspan(keys), random_.next()},
-                             memory_limit, *this, reply);
+  auto outcome = script::run(
+      {source.id, source.text, source.function, args.first(keys), script_args, random_.next()},
+      memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
   if (outcome.end == script::End::kReplied) {
     auto refusal = growth_
@@ -240,6 +244,23 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   }
   return tl::unexpected(
       interruption_.value_or(Error{ErrorCode::kScript, std::move(outcome.error)}));
+}
+
+// While workers are paused, it runs as for a worker that is closing, which takes no next job.
+std::vector<ByteView> ScriptHost::prepare_end_of_job(ByteView text,
+                                                     std::span<const ByteView> args) {
+  const auto index = next_job_argument(text);
+  if (!index || *index >= args.size()) {
+    return {};
+  }
+  growth_->on_end_of_job();
+  const ScriptEffect taking{Writer::kFinisher, true, false, false, std::nullopt};
+  if (!runner_.state_.options.script_refusal(scripts_.partition, taking)) {
+    return {};
+  }
+  std::vector<ByteView> changed(args.begin(), args.end());
+  changed[*index] = "0";
+  return changed;
 }
 
 Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_denial) {

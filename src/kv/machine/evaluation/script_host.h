@@ -31,6 +31,8 @@ class ScriptHost final : private script::Host {
   Result<void> load(Bytes& out);
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
+  // Returns other arguments for the script, or none.
+  std::vector<ByteView> prepare_end_of_job(ByteView text, std::span<const ByteView> args);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
   // At maxmemory, refuses the script or leaves the decision to Options::script_refusal.
   // `first_write` is null for a script with a shebang line.

@@ -131,6 +131,8 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
         return wait_verdict(deps_.leaderless.coordinator.throttle(args));
       }
       break;
+    case WriteLimit::kReserve:
+      return verdict_from(workers.admit_retry(session, *subject.row, subject.inner, args));
     case WriteLimit::kMaxmemory:
       if (keyspace != nullptr && !keyspace->leaderless()) {
         return ask_maxmemory(candidate, subject);
@@ -207,9 +209,7 @@ void Admission::grant_reserve(const Session& session, Command& write) const {
 }
 
 void Admission::limit_scripts(kv::Options& options) const {
-  options.is_limit_reached = [this] {
-    return key_limit.is_reached() || deps_.disk.is_low() || deps_.eviction.limit.is_reached();
-  };
+  options.is_limit_reached = [this] { return is_full(); };
   options.script_refusal = std::bind_front(&Workers::script_refusal, &workers);
   options.key_refusal = [this](PartitionId id) { return key_limit.refusal_at(id, 0); };
   options.memory_refusal = [this](PartitionId id, std::uint64_t bytes, bool uses_reserve) {

@@ -111,6 +111,8 @@ class Admission {
         return deps_.sessions.is_throttled();
       case WriteLimit::kJournal:
         return deps_.leaderless.coordinator.throttles();
+      case WriteLimit::kReserve:
+        return is_full();
       case WriteLimit::kMaxmemory:
         return deps_.eviction.limit.is_reached();
       case WriteLimit::kOnceRoom:
@@ -121,6 +123,10 @@ class Admission {
         break;
     }
     return pending != nullptr && permits.is_large(*pending);
+  }
+  // Whether a limit with a reserve for workers is reached.
+  bool is_full() const {
+    return key_limit.is_reached() || deps_.disk.is_low() || deps_.eviction.limit.is_reached();
   }
   // For a limit that is active.
   Verdict ask(WriteLimit limit, const Candidate& candidate, const Subject& subject);

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/mutant.h"
+#include "kv/base/job_libraries.h"
 #include "model/keys.h"
 #include "model/keyspaces/partitions.h"
 #include "node/replication/ordered/partition.h"
@@ -39,6 +40,13 @@ bool may_remove_job(const Command& write, const Partition* replica) {
   return row != nullptr && row->type() == kv::Type::kZset;
 }
 
+// `args` begin with the key.
+bool stores_retry(const CommandSpec& spec, Args args) {
+  return spec.name == "sadd"
+             ? kv::declares_queue(args.front())
+             : (kv::is_push(spec) || spec.name == "zadd") && kv::is_retried_job(args.back());
+}
+
 }  // namespace
 
 // Of a command or a transaction. The leader judges scripts by their effect.
@@ -51,6 +59,7 @@ struct Workers::Shape {
     if (spec.has(cmd::kDenyOom) && growth != cmd::Growth::kMove && !spec.has(cmd::kRunsScript)) {
       enqueues |= spec.group == kList || spec.name == "xadd";
       may_store_job |= spec.group == kList || spec.group == kZset;
+      is_retry |= stores_retry(spec, args);
       is_bookkeeping &= is_record || takes_lock || spec.group == kStream;
       is_size_known &= growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs;
       bytes += PendingWrites::most_stored_by(args);
@@ -74,6 +83,7 @@ struct Workers::Shape {
   bool removes = false;
   bool enqueues = false;
   bool may_store_job = false;
+  bool is_retry = false;
   bool is_bookkeeping = true;
   bool is_size_known = true;
   std::uint64_t bytes = 0;
@@ -130,7 +140,9 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
     return {};
   }
   unsigned percent = 0;
-  if (pool == nullptr || has_reserve(*keyspace, *pool)) {
+  if (shape.is_retry) {
+    percent = kWholeReserve;
+  } else if (pool == nullptr || has_reserve(*keyspace, *pool)) {
     percent = session.holds_job && shape.may_store_job ? kWholeReserve
                                                        : allowance(*keyspace, shape.writer(), pool);
   }
@@ -144,13 +156,40 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
   return {percent, shape.bytes};
 }
 
+// A refusal would lose the job, so the retry waits, even if its client disconnects.
+RequestPtr Workers::admit_retry(const Session& session, const CommandSpec& spec, Args inner,
+                                Args args) {
+  if (session.transaction.is_open() || !stores_retry(spec, inner.subspan(1))) {
+    return nullptr;
+  }
+  const auto must_wait = [this, id = session.keyspace, slot = slot_of(inner[1]),
+                          bytes = PendingWrites::most_stored_by(inner.subspan(1))] {
+    const auto* const keyspace = deps_.metadata.keyspaces().find(id);
+    return keyspace != nullptr && !keyspace->leaderless() &&
+           !has_room_in_reserves(keyspace->partition_of(slot), bytes);
+  };
+  auto gate = must_wait() ? retries_.hold(args, {}, must_wait) : nullptr;
+  if (gate != nullptr) {
+    gate->timeout = Request::kNoTimeout;
+  }
+  return gate;
+}
+
+bool Workers::has_room_in_reserves(PartitionId id, std::uint64_t bytes) const {
+  const auto& pool = deps_.maxmemory.pool_of(id);
+  return (deps_.partitions.find(id) == nullptr ||
+          (!deps_.disk.has_used(kWholeReserve) && deps_.disk.has_room(bytes))) &&
+         !deps_.keys.refusal_at(id, kWholeReserve) &&
+         (!pool.is_exhausted() || pool.fits({kWholeReserve, bytes}));
+}
+
 // A worker uses several connections.
 unsigned Workers::allowance(const Keyspace& keyspace, kv::Writer writer,
                             const MemoryPool* pool) const {
   using enum kv::Writer;
   const bool is_worker = writer == kConsumer || (writer != kProducer && has_recent_pop(keyspace)) ||
                          (writer == kBookkeeper && may_hold_jobs(keyspace, pool, true));
-  return is_worker ? kBookkeepingReserve : 0;
+  return writer == kFinisher ? kWholeReserve : is_worker ? kBookkeepingReserve : 0;
 }
 
 bool Workers::may_hold_jobs(const Keyspace& keyspace, const MemoryPool* pool,

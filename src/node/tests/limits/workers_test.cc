@@ -12,6 +12,9 @@ constexpr std::size_t kLimit = std::size_t{2} << 20;
 constexpr const char* kTakeDueJob =
     "EVAL return(redis.call('ZREM',KEYS[1],redis.call('ZRANGEBYSCORE',KEYS[1],0,9)[1])) 1 due";
 
+constexpr const char* kCeleryRetry = R"({"retries": 1, "root_id": "a", "delivery_tag": "b"})";
+constexpr const char* kSidekiqRetry = R"({"jid":"a","failed_at":1,"retry_count":0})";
+
 auto is_refused() { return AnyOf(StartsWith("-OOM"), StartsWith("-DISKFULL")); }
 
 struct WorkersAt : PlacementFixture, testing::WithParamInterface<std::string> {
@@ -53,6 +56,13 @@ struct WorkersAt : PlacementFixture, testing::WithParamInterface<std::string> {
     }
   }
   bool is_paused() { return client().ask("INFO memory").find("workers_paused:1") != Bytes::npos; }
+
+  // Other writers take all that they can get.
+  void use_up_reserve() {
+    ASSERT_EQ(client().ask("BLPOP jobs 1"), R"(["jobs" "a"])");
+    fill(client());
+    ASSERT_TRUE(is_paused());
+  }
 
   int keys = 0;
 };
@@ -150,6 +160,60 @@ TEST_P(WorkersAt, TheEndOfTheReserveIsForTheConnectionThatHoldsAJob) {
   EXPECT_EQ(worker.ask("ZADD retry 1 a"), "1");
   EXPECT_EQ(scheduler.ask("LPUSH other a"), "1");
   EXPECT_THAT(scheduler.ask("LPUSH new job"), is_refused());
+}
+
+TEST_P(WorkersAt, ARetryMayUseTheEndOfTheReserve) {
+  use_up_reserve();
+  const auto ask = [&](const std::vector<std::string>& args) {
+    return call(1, args, client().conn());
+  };
+  EXPECT_EQ(ask({"SADD", "_kombu.binding.celery", "celery"}), "1");
+  EXPECT_EQ(ask({"LPUSH", "celery", kCeleryRetry}), "1");
+  EXPECT_EQ(ask({"ZADD", "retry", "1", kSidekiqRetry}), "1");
+  for (const auto* const job : {R"({"retries": 0, "root_id": "a", "delivery_tag": "b"})",
+                                R"({"retries": 3})", R"({"jid":"a","args":[{"retry_count":1}]})"}) {
+    EXPECT_THAT(ask({"LPUSH", "new", job}), is_refused()) << job;
+  }
+}
+
+TEST_P(WorkersAt, ARetryWaitsBeyondTheReserve) {
+  use_up_reserve();
+  auto worker = client();
+  int sent = 0;
+  for (const auto before = worker.count(); sent < 30 && worker.count() == before + sent; ++sent) {
+    const auto queue = fmt::format("{:-<{}}", sent, kLimit / 200);
+    cluster->send(1, worker.conn(), {"LPUSH", queue, kCeleryRetry});
+    cluster->run_for(300ms);
+    ASSERT_EQ(worker.last(), "1");
+  }
+  const auto replies = worker.count();
+  worker.send("PING");
+  cluster->run_for(20s);
+  ASSERT_EQ(worker.count(), replies);
+  make_room();
+  cluster->run_for(1s);
+  EXPECT_EQ(worker.count(), replies + 2);
+  EXPECT_EQ(worker.last(), "PONG");
+  EXPECT_EQ(client().ask(fmt::format("LLEN {:-<{}}", sent - 1, kLimit / 200)), "1");
+}
+
+TEST_P(WorkersAt, BullMQEndsAJobDuringAPauseWithoutTakingTheNext) {
+  ASSERT_EQ(client().ask("RPUSH running x y"), "2");
+  const auto finish = [&](const std::string& job, const std::string& comment) {
+    const auto script =
+        "redis.call('LREM', 'running', 1, ARGV[1]) redis.call('SADD', ARGV[1], 1) " + comment + R"(
+        if (ARGV[2] == "1") then return redis.call('RPOPLPUSH', 'jobs', 'running') end return 0)";
+    return call(1, {"EVAL", script, "0", job, "1"}, client().conn());
+  };
+  const std::string comment = "-- Try to get next job to avoid an extra roundtrip";
+  use_up_reserve();
+  EXPECT_THAT(finish("x", ""), is_refused()) << "other scripts keep their arguments";
+  EXPECT_EQ(finish("x", comment), "0");
+  EXPECT_THAT(client().packet({"SCARD x", "LRANGE running 0 -1", "LLEN jobs"}),
+              ElementsAre("1", R"(["y"])", "3"));
+  make_room();
+  cluster->run_for(1s);
+  EXPECT_EQ(finish("y", comment), "\"d\"");
 }
 
 INSTANTIATE_TEST_SUITE_P(Limits, WorkersAt, testing::Values("disk", "keys", "own", "shared"),
