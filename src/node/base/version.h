@@ -38,7 +38,6 @@ inline constexpr FeatureVersion kPeerPasswordsSince{21};
 inline constexpr FeatureVersion kClockOffsetsSince{21};
 inline constexpr FeatureVersion kElementLifetimesSince{21};
 inline constexpr FeatureVersion kFormerReplicasSince{21};
-inline constexpr FeatureVersion kBackupNotesSince{21};
 inline constexpr FeatureVersion kZoneNamesSince{21};       // for Sentinel
 inline constexpr FeatureVersion kReplyPositionsSince{21};  // ReplyHead::has_position
 
