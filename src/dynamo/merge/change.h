@@ -41,6 +41,7 @@ class MergeRecord::Change {
   Lifetime lifetime_of_elements(bool is_new, const KeyExpiry& key_expiry);
   void renew_elements(EndTime end);
   void retire_renewals();  // if no field or member is left
+  void summarize_renewals(std::span<const ElementLifetimes::Renewal> forgotten);
 
   // change_string.cc. `key_expiry` is from before the edit.
   void write_string(const Edit& edit, bool is_new, const KeyExpiry& key_expiry);

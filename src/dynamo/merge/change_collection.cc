@@ -1,5 +1,6 @@
 // MergeRecord::Change: the lifetimes of fields and members (element_lifetimes.h).
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include "base/mutant.h"
@@ -51,22 +52,52 @@ void MergeRecord::Change::retire_renewals() {
     return;
   }
   std::vector<ElementLifetimes::Renewal> kept;
+  std::vector<ElementLifetimes::Renewal> forgotten;
   for (const auto& renewal : std::vector(all.begin(), all.end())) {
     // A block that creates the key again begins a lifetime with the same id.
     if (renewal.end.is_never() || renewal.lifetime == lifetime_id(writer_.dot) ||
         KVORUM_MUTANT(kRemoveExpiry)) {
       remove(renewal_key(renewal.lifetime));
     } else {
-      kept.push_back(renewal);
+      (renewal.is_summary() ? forgotten : kept).push_back(renewal);
     }
   }
   std::ranges::stable_sort(kept, {}, &ElementLifetimes::Renewal::stamp);
   for (std::size_t i = 0; i < kept.size(); ++i) {
     const auto& renewal = kept[i];
     if (i >= kMaxUnusedRenewals / 2 && kept.size() - i > kMaxUnusedRenewals / 2) {
-      remove(renewal_key(renewal.lifetime));
+      forgotten.push_back(renewal);
     } else if (!renewal.is_fallback && !renewal.end.has_passed(writer_.stamp.wall())) {
       put(renewal_key(renewal.lifetime), {.value = encoded(ElementRenewal{renewal.end, true})});
+    }
+  }
+  if (kept.size() > kMaxUnusedRenewals) {
+    summarize_renewals(forgotten);
+  }
+}
+
+// On a single server, a deadline applies to all that was written before it passed, or before the
+// collection was removed, unless a later one replaced it in time. So the two that reach furthest
+// stand for all: one that has passed, and one that has not.
+void MergeRecord::Change::summarize_renewals(std::span<const ElementLifetimes::Renewal> forgotten) {
+  std::array<ElementRenewal, 2> summaries;
+  for (const auto& renewal : forgotten) {
+    remove(renewal_key(renewal.lifetime));
+    const bool has_passed = renewal.end.has_passed(writer_.stamp.wall());
+    const HybridTime reach = renewal.is_summary()  ? renewal.reach
+                             : renewal.is_fallback ? renewal.stamp
+                             : has_passed
+                                 ? std::max(renewal.stamp, HybridTime::at(*renewal.end.deadline()))
+                                 : writer_.stamp;
+    if (ElementRenewal& summary = summaries[has_passed ? 0 : 1]; reach > summary.reach) {
+      summary = {renewal.end, true, reach};
+    }
+  }
+  for (std::size_t i = 0; i < summaries.size(); ++i) {
+    if (summaries[i].is_summary()) {
+      // Each write takes its own ids, so that concurrent summaries do not compete.
+      const Dot name{writer_.dot.replica, ~(2 * writer_.dot.counter + i)};
+      put(renewal_key(lifetime_id(name)), {.value = encoded(summaries[i])});
     }
   }
 }

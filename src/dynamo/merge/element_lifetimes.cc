@@ -23,6 +23,9 @@ Bytes encoded(const ElementRenewal& renewal) {
   Bytes out;
   put_varint(out, renewal.end.ms + 1);
   put_fixed(out, static_cast<std::uint8_t>(renewal.is_fallback));
+  if (renewal.is_summary()) {
+    put_fixed(out, renewal.reach.packed);
+  }
   return out;
 }
 
@@ -31,6 +34,7 @@ bool decode(ByteView bytes, ElementRenewal& renewal) {
   renewal.end.ms = reader.varint() - 1;
   const auto flags = reader.fixed<std::uint8_t>();
   renewal.is_fallback = flags != 0;
+  renewal.reach.packed = reader.rest().empty() ? 0 : reader.fixed<std::uint64_t>();
   return reader.done() && flags <= 1 && (renewal.end.is_never() || renewal.end.ms <= INT64_MAX);
 }
 
@@ -43,15 +47,17 @@ const ElementLifetimes::Renewal* ElementLifetimes::renewal_of(std::uint64_t life
 }
 
 // An entry without any deadline of its own expires with the key that was created concurrently, as
-// it would on a single server.
+// it would on a single server. A summary only shortens, so it brings back nothing that has expired.
 const ElementLifetimes::Renewal* ElementLifetimes::renewal_for(const Entry& entry) const {
   const Renewal* found = renewal_of(entry.lifetime.id);
-  if (found != nullptr || !entry.lifetime.end.is_never()) {
+  if (found != nullptr) {
     return found;
   }
   for (const Renewal& other : renewals_) {
-    if (!other.is_fallback && !other.end.has_passed(entry.stamp.wall()) &&
-        other.end < (found != nullptr ? found->end : EndTime())) {
+    const bool applies = other.is_fallback ? entry.stamp < other.reach
+                                           : entry.lifetime.end.is_never() &&
+                                                 !other.end.has_passed(entry.stamp.wall());
+    if (applies && other.end < (found != nullptr ? found->end : entry.lifetime.end)) {
       found = &other;
     }
   }

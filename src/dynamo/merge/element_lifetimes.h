@@ -18,6 +18,11 @@ namespace kvorum::dynamo {
 struct ElementRenewal {
   EndTime end;
   bool is_fallback = false;  // the collection was removed before `end`
+  // If not zero, this is a summary of forgotten renewals. It has no lifetime of its own, and ends
+  // the entries before this timestamp that have no renewal.
+  HybridTime reach = {};
+
+  bool is_summary() const { return reach.packed != 0; }
 };
 Bytes encoded(const ElementRenewal& renewal);
 bool decode(ByteView bytes, ElementRenewal& renewal);  // false if it is malformed

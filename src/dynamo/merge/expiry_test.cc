@@ -205,6 +205,82 @@ TEST_F(MergeExpiry, AMemberThatMissedTheTtlStaysExpiredThroughManyNewKeys) {
   EXPECT_EQ(b.at(9000), "{last}");
 }
 
+// Node 2 misses the TTL of a set, which has more than the remembered ones before and after it.
+class ForgottenTtl : public MergeExpiry {
+ protected:
+  void begin(const std::string& command) {
+    cycle(10, 9000);
+    a.run(100, command);
+    exchange();
+    b.run(120, "sadd unaware");
+  }
+  void cycle(std::int64_t from, std::int64_t deadline) {
+    for (std::int64_t now = from; now < from + 40; now += 2) {
+      a.run(now, "sadd window expire " + std::to_string(deadline));
+      a.run(now + 1, "del");
+    }
+  }
+};
+
+TEST_F(ForgottenTtl, EndsAMemberThatKnewNone) {
+  begin("sadd old");
+  a.run(110, "expire 200");
+  cycle(300, 9000);
+  exchange();
+  EXPECT_EQ(b.at(400), "-");
+}
+
+TEST_F(ForgottenTtl, EndsAMemberThatKnewALongerOne) {
+  begin("sadd old expire 5000");
+  a.run(110, "expire 200");
+  cycle(300, 9000);
+  exchange();
+  EXPECT_EQ(b.at(400), "-");
+}
+
+TEST_F(ForgottenTtl, StaysWithAMemberThatSurvivesTheRemoval) {
+  begin("sadd old");
+  a.run(110, "expire 900");
+  a.run(130, "srem old");
+  cycle(300, 900);
+  exchange();
+  EXPECT_EQ(b.at(400), "{unaware}@900");
+}
+
+TEST_F(ForgottenTtl, ExtendsNoTtlThatAMemberKnew) {
+  begin("sadd old expire 500");
+  a.run(130, "del");
+  cycle(300, 9000);
+  exchange();
+  EXPECT_EQ(b.at(400), "{unaware}@500");
+}
+
+TEST_F(ForgottenTtl, DoesNotApplyToLaterCollections) {
+  cycle(10, 9000);
+  b.run(49, "sadd concurrent");
+  a.run(49, "sadd next");
+  exchange();
+  EXPECT_EQ(b.at(9500), "{concurrent next}");
+}
+
+TEST_F(ForgottenTtl, OfBothSidesTakeConstantSpaceAndAreCollected) {
+  std::size_t bytes = 0;
+  for (std::int64_t now = 1000; now < 1100; ++now) {
+    for (Site* site : {&a, &b}) {
+      site->run(now, "sadd window expire 9000");
+      site->run(now, "del");
+    }
+    exchange();
+    bytes = now == 1020 ? a.record.bytes() : bytes;
+  }
+  EXPECT_LT(a.record.bytes(), bytes + bytes / 4);
+  const Context limit = a.record.context();
+  ++a.last.counter;
+  a.record.collect({limit, [](const Context::Seen&) { return false; }},
+                   {a.last, HybridTime::at(WallMs(2000))}, nullptr);
+  EXPECT_EQ(a.record.bytes(), 0U);
+}
+
 TEST_F(MergeExpiry, EndedMembersAreCollectedOnceTheirTimeHasPassedEverywhere) {
   a.run(100, "sadd short expire 200");
   b.run(110, "sadd long expire 900");
