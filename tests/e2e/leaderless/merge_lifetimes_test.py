@@ -127,6 +127,19 @@ class Lifetimes(Merging):
         self.assertEqual(restored.ask("INCR", "visitor"), 2)
         self.assertGreater(restored.ask("TTL", "visitor"), 3000)
 
+    def test_an_export_fails_while_a_key_has_two_ttls(self):
+        one, _, three = self.every()
+        with self.isolated(3):
+            hit(three, "visitor", HOUR_MS)
+            hit(one, "visitor", 2 * HOUR_MS)
+        self.wait_equal()
+        export = ("export", pathlib.Path(self.cluster.dir) / "file", "-p", self.cluster.port(2))
+        done = run(*export, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("1 key with several TTLs", done.stdout + done.stderr)
+        one.ask("KV.AT", "all", "PEXPIRE", "visitor", HOUR_MS)
+        run(*export)
+
     def test_600_windows_leave_a_counter_small_while_a_replica_is_down(self):
         one, two, _ = self.every()
         self.cluster.kill(3)

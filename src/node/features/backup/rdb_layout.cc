@@ -61,6 +61,11 @@ void put_rdb_key(ByteView key, const dynamo::MergeRecord& record, WallMs now, Cl
   });
 }
 
+bool has_several_ttls(const dynamo::MergeRecord& record, WallMs now) {
+  const auto is_earlier = [&](WallMs part) { return part > now && part != record.deadline(); };
+  return std::ranges::any_of(record.deadlines(), is_earlier);
+}
+
 // The row has only live siblings, and at least one.
 const dynamo::Sibling& newest_sibling(const dynamo::Row& row) {
   return *std::ranges::max_element(row.siblings, [](const auto& a, const auto& b) {
@@ -225,6 +230,9 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
         put_tag(record.find({}, now).value_or(dynamo::ElementValue()).tag);
       }
       put_rdb_key(key, record, now, offset, out);
+      if (has_several_ttls(record, now)) {
+        ++keys_with_several_ttls_[keyspace->name];
+      }
     }
     return true;
   });
@@ -233,11 +241,16 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
 
 std::vector<std::string> RdbLayout::warnings() const {
   std::vector<std::string> texts;
-  texts.reserve(keys_with_siblings_.size());
+  texts.reserve(keys_with_siblings_.size() + keys_with_several_ttls_.size());
   for (const auto& [name, keys] : keys_with_siblings_) {
     texts.push_back(
         fmt::format("keyspace '{}' has {} {} with siblings, of which only the newest is exported",
                     name, keys, keys == 1 ? "key" : "keys"));
+  }
+  for (const auto& [name, keys] : keys_with_several_ttls_) {
+    texts.push_back(fmt::format(
+        "keyspace '{}' has {} {} with several TTLs, of which only the longest is exported", name,
+        keys, keys == 1 ? "key" : "keys"));
   }
   return texts;
 }

@@ -49,7 +49,7 @@ class RdbLayout {
   // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
   Result<void> put_keys(PartitionId partition, ByteView records, WallMs system_time,
                         ClockOffset offset, Bytes& out, bool with_tags = false);
-  // About the siblings that were left out so far.
+  // About the siblings and TTLs that were left out so far.
   std::vector<std::string> warnings() const;
 
  private:
@@ -62,6 +62,7 @@ class RdbLayout {
   bool has_omitted_flags_ = false;
   std::map<std::uint32_t, std::uint64_t> ordered_keys_;      // by database, as counted in memory
   std::map<std::string, std::uint64_t> keys_with_siblings_;  // by keyspace
+  std::map<std::string, std::uint64_t> keys_with_several_ttls_;
 };
 
 void put_rdb_warning(ByteView text, Bytes& out);
