@@ -75,6 +75,9 @@ void Core::set_clock_source(ClockSource source, Now now) {
   if (before == ClockSource::kOwn) {
     all.self.clock.on_cluster_time();
   }
+  for (auto& [id, partition] : all.partitions) {
+    partition.cover.begin_history_if_lost();
+  }
   all.writes.stamp_waiting();
 }
 void Core::write(WriteRequest&& request, Now now) {

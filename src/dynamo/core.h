@@ -107,6 +107,7 @@ class Interpreter;
 struct Options {
   ReplicaId self;
   bool is_new_incarnation = false;  // it has made no writes before this start
+  bool starts_empty = false;        // on a new disk, or after it was fenced
   std::uint64_t seed = 1;           // another one at each start
   Duration request_timeout = 2s;
   Duration sync_interval = 1s;        // between anti-entropy rounds of a pair that differed

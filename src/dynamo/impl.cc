@@ -43,15 +43,8 @@ void Core::Impl::configure(const PartitionConfig& config) {
     const auto copied = was_mine && mine ? partition->move.copied() : 0;
     partition->reset();
     partition->move.load(copied);
-    // Whoever was there when a generation began has all of it.
-    const bool attends = attends_ && !gains;
-    if (mine && attends) {
-      partition->refill.set_complete();
-    } else if (mine && !added && was_mine) {
-      partition->refill.set_done();
-    }
-    if (copied != 0) {
-      partition->store_cut();
+    if (mine) {
+      begin_replica(*partition, gains, was_mine);
     }
   }
   partition->ready.known_changed.add();
@@ -73,6 +66,7 @@ void Core::Impl::configure(const PartitionConfig& config) {
   }
   partition->actors.mark_gone();
   if (mine) {
+    partition->cover.begin_history_if_lost();
     partition->refill.update();
     partition->move.update(0);
     partition->reconciliation.update();
@@ -89,6 +83,21 @@ void Core::Impl::configure(const PartitionConfig& config) {
   for (const Message& message : writes.take_deferred(config.id)) {
     take(message);
   }
+}
+
+// Whoever was there when a generation began has all of it. A node that kept its disk has at least
+// the whole history, unless its stored cover says otherwise.
+void Core::Impl::begin_replica(Partition& partition, bool is_gained, bool was_mine) const {
+  if (attends_ && !is_gained) {
+    partition.refill.set_complete();
+  } else if (was_mine) {
+    partition.refill.set_done();
+  }
+  if ((attends_ || !self.options.starts_empty) && !is_gained &&
+      has_node(partition.config.replicas, self.id.node)) {
+    partition.cover.set_whole_history();
+  }
+  partition.store_cut();
 }
 
 void Core::Impl::on_move(Partition& partition, const Owners& before) {
@@ -163,6 +172,9 @@ void Core::Impl::attend(bool ever) {
   for (auto& [id, partition] : partitions) {
     if (partition.mine) {
       partition.refill.set_complete();
+    }
+    if (partition.coordinates && !partition.lacks_moved()) {
+      partition.cover.set_whole_history();
     }
   }
 }

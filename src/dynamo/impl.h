@@ -54,6 +54,7 @@ class Core::Impl {
 
  private:
   void learn_frontiers(const Message& message);
+  void begin_replica(Partition& partition, bool is_gained, bool was_mine) const;
   void on_move(Partition& partition, const Owners& before);
   void take_in(Partition& partition, const Message& message);
   void on_rows(Partition& partition, const Message& message);

@@ -107,6 +107,7 @@ void Cluster::start(unsigned id) {
   for (const Batch& batch : target.written) {
     disk.apply(batch);
   }
+  options.starts_empty = disk.cuts.empty();
   target.core = std::make_unique<Core>(options, disk.bounds, now(id));
   target.conflicts = 0;
   for (unsigned partition = 1; partition <= partitions_; ++partition) {

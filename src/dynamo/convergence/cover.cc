@@ -18,6 +18,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/partitions.h"
 
 namespace kvorum::dynamo {
@@ -51,7 +52,29 @@ void Cover::load(const CutWrite& saved) {
     return has_node(partition_->config.former, seen.replica.node);
   });
   add_all(known, proven_);
+  const auto history = saved.cover.of(kHistory);
+  if (history != 0) {
+    remove_history(proven_);  // assumed before the load
+  }
   add(saved.cover);
+  if (history == kNoHistory) {
+    remove_history(proven_);
+  }
+}
+
+void Cover::set_whole_history() { proven_.add({kHistory, kWholeHistory}); }
+
+void Cover::begin_history_if_lost() {
+  Partition& partition = *partition_;
+  const auto is_copied = [&](const auto& item) {
+    return item.second.finished || !partition.waits_for(item.first);
+  };
+  if (partition.mine && proven_.of(kHistory) == 0 &&
+      partition.self->clock_source == ClockSource::kLeader &&
+      std::ranges::all_of(partition.pairs, is_copied)) {
+    proven_.add(history_since(partition.self->now.wall));
+    partition.store_cut();
+  }
 }
 
 Context Cover::all() const {

@@ -13,7 +13,7 @@ struct Partition;
 // Callers of add() must have proof of that. A single record proves nothing.
 class Cover {
  public:
-  explicit Cover(const Partition& partition) : partition_(&partition) {}
+  explicit Cover(Partition& partition) : partition_(&partition) {}
 
   std::uint64_t of(ReplicaId replica) const;
   Context all() const;
@@ -24,13 +24,16 @@ class Cover {
   void add(const Context& proven) { proven_.merge(proven); }
   // Keeps what the origin's chain and frontier prove now, before one of them is replaced.
   void keep(ReplicaId origin) { proven_.add({origin, of(origin)}); }
+  // history.h. If no other replica has a history either, the partition begins a new one.
+  void set_whole_history();
+  void begin_history_if_lost();
 
   // causal.cc
   bool is_behind(const WriteRequest& request) const;
   void leave_own(Context& context, const Row& row) const;
 
  private:
-  const Partition* partition_;
+  Partition* partition_;
   Context proven_;  // of() adds what the current chains and frontiers prove
 };
 

@@ -20,6 +20,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/partition.h"
 
 namespace kvorum::dynamo {
@@ -42,7 +43,7 @@ bool MoveProgress::expects_writes(NodeId maker, std::uint64_t copied) const {
 }
 
 bool MoveProgress::needs_cover(ReplicaId maker, std::uint64_t copied) const {
-  return expects_writes(maker.node, copied) ||
+  return maker == kHistory || expects_writes(maker.node, copied) ||
          (has_node(partition_->config.former, maker.node) && !is_intact(maker) &&
           !KVORUM_MUTANT(kForgetFormerOwners));
 }

@@ -8,6 +8,7 @@
 
 #include "base/test_mutant.h"
 #include "dynamo/convergence/frontier.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/merge/test_merging.h"
 #include "dynamo/test_session.h"
 
@@ -194,6 +195,45 @@ TEST_F(SessionLoss, LaterWritesOfAFormerOwnerCostNoRequestAndEndNoSession) {
   restart_empty(1);
   register_nodes({1, 2, 3, 4});
   EXPECT_EQ(safe.get(3, "k"), "old");
+}
+
+// Their tokens need no cover of node 1: it has handed its writes over.
+class PartitionLoss : public SessionLoss {
+ protected:
+  PartitionLoss() {
+    safe.token.seen.add(history_since(cluster.now(1).wall));
+    move_away();
+  }
+};
+
+TEST_F(PartitionLoss, EndsTheSessionsThatBeganBeforeIt) {
+  for (const unsigned id : {2U, 3U, 4U}) {
+    cluster.crash(id);
+    cluster.wipe(id);
+  }
+  for (const unsigned id : {2U, 3U, 4U}) {
+    cluster.start(id);
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  rest(cluster);
+  session.token.seen.add(history_since(cluster.now(1).wall));
+  EXPECT_EQ(session.put(2, "later", "new"), "new");
+  for (const unsigned id : {1U, 2U, 3U, 4U}) {
+    EXPECT_THAT(safe.get(id, "k"), HasSubstr("have lost their data")) << id;
+    EXPECT_EQ(session.get(id, "later"), "new") << id;
+    cluster.stop(id);
+    cluster.start(id);
+    rest(cluster);
+  }
+}
+
+TEST_F(PartitionLoss, IsNoneIfEachReplicaRefillsInTime) {
+  for (const unsigned id : {2U, 3U, 4U}) {
+    restart_empty(id);
+  }
+  EXPECT_EQ(safe.get(2, "k"), "old");
+  EXPECT_THAT(safe.asked, IsEmpty());
 }
 
 // Node 3 misses a write of node 1, which then crashes. Node 4 has no replica of that partition.

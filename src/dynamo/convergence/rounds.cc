@@ -364,6 +364,7 @@ void Rounds::finish(Partition& partition, Pair& pair, const Shown& shown) {
   partition.move.update(shown.copied);
   partition.actors.close_gone();
   partition.stable.store_known();
+  partition.cover.begin_history_if_lost();
   partition.refill.update();
   partition.stable.advance();
   partitions_.note_closed();

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/partition.h"
 
 namespace kvorum::dynamo {
@@ -150,9 +151,12 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
   }
   result.existed = record.exists(now);
   Writer writer = begin_write(partition, record, request.after);
+  Context causes;
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
-    writer.causes = &*request.since;
-    partition.actors.note(*request.since);
+    causes = *request.since;
+    remove_history(causes);
+    writer.causes = &causes;
+    partition.actors.note(causes);
   }
   record.write(edits_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
   end_write(partition, request.key, opened, writer, result, patch);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "dynamo/convergence/history.h"
 #include "dynamo/partitions.h"
 
 namespace kvorum::dynamo {
@@ -44,6 +45,9 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
     out.cuts.push_back({config.id, config.generation, partition.stable.cut(),
                         partition.stable.known(), partition.refill.sure_of() == kAnyRead,
                         partition.move.copied(), has_cover ? partition.cover.all() : Context()});
+    if (has_cover) {
+      out.cuts.back().cover.add({kHistory, kNoHistory});
+    }
   }
   if (std::exchange(partition.write_cut, false)) {
     // Synced, because what we have told makes others drop tombstones.

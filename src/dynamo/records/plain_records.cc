@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/partition.h"
 
 namespace kvorum::dynamo {
@@ -97,6 +98,7 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
   put(row, std::move(fresh), seen);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
     row.context.merge(*request.since);
+    remove_history(row.context);
     partition.actors.note(row.context);
   }
   std::vector<Sibling> losers;

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/requests/reads.h"
 #include "model/error_markers.h"
 
@@ -170,8 +171,17 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
   const bool asked_all = std::all_of(replicas.begin(), replicas.end(), [&](NodeId node) {
     return read.has_answered(node) || !partition.waits_for(node);
   });
+  if (asked_all && read.cover.of(kHistory) < read.request.since->of(kHistory)) {
+    return finish(read, Ended::kRefused,
+                  {ErrorCode::kLost,
+                   "all replicas of this partition have lost their data since this session "
+                   "began; start a new session (KV.SESSION NEW)"});
+  }
   auto code = ErrorCode::kStale;
   each_lacking(partition, read, [&](ReplicaId maker) {
+    if (maker == kHistory) {
+      return;
+    }
     makers += fmt::format("{}{}", makers.empty() ? "" : ", ", maker.node.value());
     const bool present = maker == self_.id || self_.peers.is_current(maker);
     if (present && read.has_answered(maker.node) && partition.config.phase == MovePhase::kStable) {
@@ -183,10 +193,10 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
     }
   });
   if (makers.empty()) {
-    return finish(
-        read, Ended::kRefused,
-        {ErrorCode::kStale,
-         "no reachable replica has all data from before the last rebalancing; retry later"});
+    return finish(read, Ended::kRefused,
+                  {ErrorCode::kStale,
+                   "no reachable replica has all data from before the last rebalancing or loss of "
+                   "a disk; retry later"});
   }
   const auto* why = code == ErrorCode::kToken
                         ? "this session refers to {}{} that do not exist: its token "

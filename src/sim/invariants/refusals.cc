@@ -87,9 +87,12 @@ void Refusals::check_lost(const FreeRefusal& refusal) const {
   const bool has_frontiers =
       starts_ < dynamo::kFrontiers &&
       std::ranges::all_of(processes_, [](const auto& item) { return item.second.has_frontiers; });
-  if (has_frontiers && std::ranges::none_of(nodes_in_refusal(refusal.error), [&](NodeId node) {
-        return may_have_lost(refusal.keyspace, node);
-      })) {
+  const auto nodes = nodes_in_refusal(refusal.error);
+  const bool may_lose_replicas =
+      !unprovable_.empty() || options_.member_ms > 0 || options_.fence_ms < Options().fence_ms;
+  const auto is_suspect = [&](NodeId node) { return may_have_lost(refusal.keyspace, node); };
+  if (nodes.empty() ? !may_lose_replicas
+                    : has_frontiers && std::ranges::none_of(nodes, is_suspect)) {
     fail_("no needless refusal", fmt::format("no write of {} is lost, but a client got -{}",
                                              refusal.keyspace, refusal.error));
   }

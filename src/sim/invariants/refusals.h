@@ -2,7 +2,8 @@
 //
 // -LOST needs a write that may be lost: its coordinator lost its disk, or restarted without the
 // write. The second case is no reason if another replica had received that write and all earlier
-// ones, and no further node restarted. -STALE needs a node that was unreachable or did not answer.
+// ones, and no further node restarted. The loss of a whole partition needs a lost disk, a fence or
+// a removal. -STALE needs a node that was unreachable or did not answer.
 #pragma once
 
 #include <cstdint>

@@ -48,9 +48,10 @@ Leaderless::Leaderless(const Options& options, const Membership& membership, Cli
       record_{{options.self, Incarnation(life.value())}},
       journal_(options.journal_bytes) {}
 
-void Leaderless::create_core(ClientId life, bool is_new_incarnation, Now now) {
+void Leaderless::create_core(ClientId life, bool starts_over, Now now) {
   auto options = core_options(options_, record_.self, life);
-  options.is_new_incarnation = is_new_incarnation;
+  options.is_new_incarnation = starts_over || !record_.in_order;
+  options.starts_empty = record_.first_life || starts_over;
   options.interpreter = &interpreter_;
   core_ = std::make_unique<dynamo::Core>(options, record_.bounds, now);
   core_->set_clock_source(dynamo::ClockSource::kOwn, now);
@@ -61,7 +62,7 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
   if (const auto read = record_.read(store, options_.boot); !read) {
     return tl::unexpected(read.error());
   }
-  create_core(life, !record_.in_order, now);
+  create_core(life, false, now);
   const auto frontiers = read_frontiers(store);
   if (!frontiers) {
     return tl::unexpected(frontiers.error());

@@ -168,7 +168,7 @@ class Leaderless final : public MemoryUser {
   bool stopped() const { return !stopping_ || stopped_; }
 
  private:
-  void create_core(ClientId life, bool is_new_incarnation, Now now);
+  void create_core(ClientId life, bool starts_over, Now now);
   Result<void> load_rows(const store::Store& store, const Keyspace& keyspace);
   void configure(const Keyspace& keyspace, Now now);
   void drain_core(std::vector<std::pair<ConnId, std::uint64_t>>& done, Now now);

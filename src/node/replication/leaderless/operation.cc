@@ -487,7 +487,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
     session.leaderless.waited_for.insert(session.leaderless.waited_for.end(), one.asked.begin(),
                                          one.asked.end());
     if (one.ended == dynamo::Ended::kDone && writes()) {
-      session.leaderless.token.note(one.row, now);
+      deps_.tokens.on_write(session, one.row, now);
       if (terms_.merges) {  // the reply shows what the write has seen
         deps_.tokens.on_read(session, terms_, one.row, now);
       }

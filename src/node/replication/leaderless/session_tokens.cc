@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "base/checksum.h"
+#include "dynamo/convergence/history.h"
 #include "dynamo/records/client_context.h"
 #include "model/levels/level.h"
 #include "model/levels/receipt.h"
@@ -34,6 +35,19 @@ void SessionTokens::on_read(Session& session, const Terms& terms, const dynamo::
   if (terms.causal && row.siblings.empty()) {
     session.leaderless.token.stamp =
         std::max(session.leaderless.token.stamp, leaderless_.core().clock());
+  }
+  note_start(session.leaderless.token, now);
+}
+
+void SessionTokens::on_write(Session& session, const dynamo::Row& row, WallMs now) const {
+  session.leaderless.token.note(row, now);
+  note_start(session.leaderless.token, now);
+}
+
+// The token keeps the earliest of these times.
+void SessionTokens::note_start(dynamo::Token& token, WallMs now) const {
+  if (token.stamp != HybridTime() && version_.allows(kSessionHistorySince)) {
+    token.seen.add(dynamo::history_since(now));
   }
 }
 
@@ -68,7 +82,8 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   const bool known =
       !token || std::all_of(token->seen.seen().begin(), token->seen.seen().end(),
                             [&](const dynamo::Context::Seen& seen) {
-                              return membership_.contains(seen.replica.node) ||
+                              return seen.replica == dynamo::kHistory ||
+                                     membership_.contains(seen.replica.node) ||
                                      membership_.list().is_removed(seen.replica.node);
                             });
   // A node that is cut off may not have heard of those that joined.

@@ -6,9 +6,7 @@
 #include "dynamo/records/version.h"
 #include "dynamo/requests/token.h"
 #include "model/reply.h"
-#include "node/base/cluster/clock.h"
-#include "node/base/cluster/keyspaces.h"
-#include "node/base/cluster/membership.h"
+#include "node/base/cluster/module.h"
 #include "node/base/runtime.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
@@ -18,12 +16,12 @@ namespace kvorum::node {
 
 class SessionTokens {
  public:
-  SessionTokens(Runtime& runtime, Membership& membership, ClusterClock& clock,
-                const Keyspaces& keyspaces, Leaderless& leaderless)
+  SessionTokens(Runtime& runtime, ClusterModule& cluster, Leaderless& leaderless)
       : runtime_(runtime),
-        membership_(membership),
-        clock_(clock),
-        keyspaces_(keyspaces),
+        membership_(cluster.membership),
+        clock_(cluster.clock),
+        keyspaces_(cluster.keyspaces),
+        version_(cluster.version),
         leaderless_(leaderless) {}
 
   // The time by which the session's reads judge expiry.
@@ -31,6 +29,7 @@ class SessionTokens {
   // Adds a read to the token; in a causal keyspace also all that its writers had seen. A
   // mergeable record depends on all of its writes, so its whole context is added.
   void on_read(Session& session, const Terms& terms, const dynamo::Row& row, WallMs now) const;
+  void on_write(Session& session, const dynamo::Row& row, WallMs now) const;
 
   std::string format(const Session& session) const;
   static bool is_token(ByteView text);
@@ -39,10 +38,13 @@ class SessionTokens {
   void reply_receipt(const Session& session, ReplyWriter& reply) const;
 
  private:
+  void note_start(dynamo::Token& token, WallMs now) const;
+
   Runtime& runtime_;
   Membership& membership_;
   ClusterClock& clock_;
   const Keyspaces& keyspaces_;
+  const VersionGate& version_;
   Leaderless& leaderless_;
 };
 

@@ -80,6 +80,30 @@ TEST(LeaderlessSession, GoesOnWhereItIsCutOffAndIsRefusedWhereItsWritesCannotBe)
   EXPECT_TRUE(cluster.run_until([&] { return two.ask("GET k") == "\"2\""; }));
 }
 
+// The writer has crashed and is closed, so the reader's token does not name it.
+TEST(LeaderlessSession, EndsIfAllReplicasOfAPartitionLoseTheirDisks) {
+  TestCluster cluster(3, 1, [](Options& options) { options.hint_life = 1s; });
+  settle_sessions(cluster, 3);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE once leaderless n=1 partitions=1 level=causal"),
+            "OK");
+  ASSERT_EQ(Client(cluster, 1, "once").ask("SET k v"), "OK");
+  cluster.run_for(2s);
+  cluster.crash(1);
+  cluster.start(1);
+  cluster.run_for(60s);
+  Client reader(cluster, 2, "once");
+  ASSERT_EQ(reader.ask("GET k"), "\"v\"");
+  cluster.wipe(1);
+  cluster.start(1, false);
+  cluster.run_for(20s);
+  EXPECT_THAT(reader.ask("GET k"), StartsWith("-LOST all replicas"));
+  Client other(cluster, 3, "once");
+  ASSERT_EQ(other.ask("KV.SESSION " + token_of(reader)), "OK");
+  EXPECT_THAT(other.ask("GET k"), StartsWith("-LOST all replicas"));
+  EXPECT_THAT(other.packet({"KV.SESSION NEW", "GET k", "SET k w", "GET k"}),
+              ElementsAre("OK", "nil", "OK", "\"w\""));
+}
+
 TEST(LeaderlessSession, APacketIsAnsweredInOrder) {
   TestCluster cluster(4);
   settle_sessions(cluster, 4);
