@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kShrinkPeriod(20);
 constexpr std::int64_t kMinShrinkBytes = std::int64_t{512} << 10;
-constexpr std::int64_t kShrinkPart = 500;  // of all waiting bytes, so that it keeps up
+constexpr std::int64_t kShrinkSteps = 250;  // for all waiting files, so that it keeps up
 
 }  // namespace
 
@@ -42,6 +42,7 @@ void FileShrinker::add(int descriptor) {
   }
   files_.push_back({descriptor, file.st_size});
   bytes_ += file.st_size;
+  step_ = std::max(kMinShrinkBytes, bytes_ / kShrinkSteps);
   if (!thread_.joinable()) {
     thread_ = std::thread([this] { work(); });
   }
@@ -56,8 +57,7 @@ void FileShrinker::work() {
       return;
     }
     const bool paced = !stop_ && pacer_.sleep_of(TablePacer::Work::kDeletion) > 0;
-    const auto step = paced ? std::max(kMinShrinkBytes, bytes_ / kShrinkPart) : bytes_;
-    const auto freed = std::min(step, files_.front().bytes);
+    const auto freed = std::min(paced ? step_ : bytes_, files_.front().bytes);
     bytes_ -= freed;
     files_.front().bytes -= freed;
     const auto file = files_.front();

@@ -44,6 +44,7 @@ class FileShrinker {
   std::condition_variable freed_;
   std::deque<File> files_;
   std::int64_t bytes_ = 0;  // of them all
+  std::int64_t step_ = 0;   // what each pause frees
   bool stop_ = false;
   std::thread thread_;  // starts with the first file
 };

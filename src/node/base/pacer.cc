@@ -57,6 +57,11 @@ int Pacer::slowdown(NodeId receiver) const {
   return KVORUM_MUTANT(kIgnoredLateness) ? 1 : factor;
 }
 
+int Pacer::own_slowdown(Instant now) {
+  sample_until_ = now + kReceiverIdleTimeout;
+  return slowdown(kBackup);
+}
+
 int Pacer::worst_slowdown() const {
   auto worst = slowdown(kBackup);
   for (const auto& [id, peer] : peers_) {
@@ -82,8 +87,9 @@ std::size_t Pacer::chunk_bytes(NodeId receiver, std::size_t limit) const {
 }
 
 void Pacer::on_chunk(NodeId receiver, std::size_t bytes, Instant now) {
-  const Duration pause =
-      kPause * static_cast<std::int64_t>(bytes) / static_cast<std::int64_t>(kSmallChunkBytes);
+  const Duration pause = (receiver == kLoad ? kPause / 2 : kPause) *
+                         static_cast<std::int64_t>(bytes) /
+                         static_cast<std::int64_t>(kSmallChunkBytes);
   auto& state = receivers_[receiver];
   state.ready_at = now + std::min(pause, kLongestTransferPause) * slowdown(receiver);
   sample_until_ = now + kReceiverIdleTimeout;

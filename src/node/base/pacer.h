@@ -1,6 +1,7 @@
-// Limits the rate of bulk transfers while the node serves clients: snapshots, catch-up from the
-// log, repair and backups. A node without load transfers large chunks without pauses.
-// Transfers slow down further while the event loop of this node or of their receiver is late.
+// Limits the rate of bulk transfers while the node serves clients: snapshots and their loading,
+// catch-up from the log, repair, backups and rewrites. A node without load transfers large chunks
+// without pauses. Transfers slow down further while the event loop of this node or of their
+// receiver is late.
 #pragma once
 
 #include <algorithm>
@@ -20,6 +21,9 @@ namespace kvorum::node {
 class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
+  // The receivers within this node: its disk, and its memory.
+  static constexpr NodeId kRewrite{UINT32_MAX - 1};
+  static constexpr NodeId kLoad{UINT32_MAX};  // pauses half as long, because it locks a partition
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
   static constexpr Duration kPause = 2ms;  // for each kSmallChunkBytes
   static constexpr std::size_t kCatchUpFactor = 4;
@@ -44,6 +48,8 @@ class Pacer final : public raft::CatchUpPace {
   // Whether this node was busy and late in the last interval. Asking keeps the measurement going.
   bool is_late(Instant now);
   void set_peer_late(NodeId peer, bool is_late);
+  // The factor on the pauses of this node's own work. Asking keeps the measurement going.
+  int own_slowdown(Instant now);
   // The factor on the pauses of the receiver that is slowed down most.
   int worst_slowdown() const;
 
@@ -54,6 +60,8 @@ class Pacer final : public raft::CatchUpPace {
     return now < ready_at(receiver) ? 0 : chunk_bytes(receiver, limit);
   }
   void on_chunk(NodeId receiver, std::size_t bytes, Instant now) override;
+  // The bytes that it needs to keep up with the logs.
+  std::size_t credit(NodeId receiver) const;
 
   std::uint64_t move_rate() const override { return move_rate_; }
   void set_move_rate(std::uint64_t rate) { move_rate_ = rate; }
@@ -75,7 +83,6 @@ class Pacer final : public raft::CatchUpPace {
     }
   };
 
-  std::size_t credit(NodeId receiver) const;
   int slowdown(NodeId receiver) const;
   bool is_paced(NodeId receiver) const { return busy_ || slowdown(receiver) > 1; }
 

@@ -22,7 +22,7 @@ constexpr Duration kMinCheckpointWait = 1500ms;
 constexpr Duration kCheckpointPoll = 10ms;
 
 // Under heavy writes, a checkpoint can be as large as its partition, up to a limit
-// (checkpointer.cc).
+// (rewrite_policy.cc).
 Duration time_to_checkpoint(std::uint64_t bytes) {
   constexpr std::uint64_t kBytesPerMs = 25'000;
   return std::min<Duration>(static_cast<std::int64_t>(bytes / kBytesPerMs) * 1ms, 80s);

@@ -322,9 +322,7 @@ void Partition::rewrite(store::Batch& batch, Now now) {
   checkpointer_.allow_rewrites(!integrity_.doubts_digest() && !snapshots_.is_receiving());
   auto& rewrite = checkpointer_.rewrite();
   if (!is_locked() && rewrite.is_slice_due(now.mono)) {
-    worker_.start(Worker::Task::kCheckpoint, [this, &rewrite, now] {
-      rewrite.run_slice(checkpointer_.is_rewrite_urgent(), now.mono);
-    });
+    worker_.start(Worker::Task::kCheckpoint, [&rewrite, now] { rewrite.run_slice(now.mono); });
   }
   if (rewrite.drain(batch)) {
     log_.add_checkpoint(CheckpointWriter::Added::kRewritten);
@@ -500,7 +498,7 @@ void Partition::begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlo
   }
   applier_.backlog() = std::move(backlog);
   checkpointer_.retention().on_log_replaced();
-  loader_.emplace(deps_.runtime, deps_.memory, state_, std::move(checkpoint), out);
+  loader_.emplace(deps_.runtime, deps_.memory, state_, std::move(checkpoint), on_timer(), out);
 }
 
 void Partition::finish_load() {

@@ -150,6 +150,28 @@ TEST_F(CheckpointerTest, WaitsWhileOtherPartitionsWriteMuch) {
   EXPECT_TRUE(checkpoint());
 }
 
+TEST_F(CheckpointerTest, ALargeOneHurriesOnlyIfOtherPartitionsWait) {
+  log.apply(kv::Spec{Op::kSet, {"k", Bytes(memory.plan().writing_bytes, 'v')}});
+  checkpointer.require();
+  ASSERT_TRUE(checkpoint());
+  checkpointer.begin_if_due(true, now());
+  EXPECT_EQ(*disk.urgent_checkpoints(), 0);
+  SharedTotal::Part other(memory.replay());
+  other.set(memory.plan().checkpoint_bytes);
+  checkpointer.begin_if_due(true, now());
+  EXPECT_EQ(*disk.urgent_checkpoints(), 1);
+}
+
+TEST_F(CheckpointerTest, ASlowOneHurries) {
+  checkpointer.require();
+  ASSERT_TRUE(checkpoint());
+  for (const int urgent : {0, 1}) {
+    elapse(6s);
+    checkpointer.begin_if_due(true, now());
+    EXPECT_EQ(*disk.urgent_checkpoints(), urgent);
+  }
+}
+
 TEST_F(CheckpointerTest, LimitsTheLogThatAllPartitionsWouldReplay) {
   options.memory_budget = 100 << 20;
   Entry entry;

@@ -2,7 +2,10 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
+#include <string>
 
+#include "kv/machine/machine.h"
 #include "node/base/pacer.h"
 #include "node/tests/test_client.h"
 #include "raft/raft.h"
@@ -56,6 +59,75 @@ TEST(Pacing, AFollowerCatchesUpWithOneSnapshotInSmallChunks) {
   ASSERT_TRUE(cluster.run_until(has_caught_up)) << cluster.ask(leader, "KV.STATUS");
   EXPECT_EQ(snapshots, 1);
   EXPECT_GT(last_chunk, 2'000'000 / (2 * Pacer::kSmallChunkBytes));
+}
+
+// Returns how long the condition holds from its next start, while each millisecond has one request.
+Duration time_under_load(TestCluster& cluster, TestClient& client, const std::string& request,
+                         const std::function<bool()>& is_active) {
+  auto sent_at = cluster.now().mono;
+  const auto run_until = [&](bool wanted) {
+    EXPECT_TRUE(cluster.run_until([&] {
+      for (; sent_at < cluster.now().mono; sent_at += 1ms) {
+        client.send(request);
+      }
+      return is_active() == wanted;
+    }));
+    return cluster.now().mono;
+  };
+  const auto began = run_until(true);
+  return run_until(false) - began;
+}
+
+constexpr int kPacedKeys = 4000;
+constexpr Duration kPacedTime = Pacer::kPause * (kPacedKeys * 1000 / Pacer::kSmallChunkBytes);
+
+void fill_at_once(TestClient& client) {
+  std::string line = "MSET";
+  for (int i = 0; i < kPacedKeys; ++i) {
+    line += fmt::format(" key{} {}", i, Bytes(1000, 'v'));
+  }
+  ASSERT_EQ(client.ask(line), "OK");
+}
+
+TEST(Pacing, ARewriteOnABusyNodePausesUnlessTheLogGrowsFast) {
+  TestCluster cluster(1, 1, [](Options& options) {
+    options.rewrite_bytes = 3 << 20;
+    options.checkpoint_interval = 1s;
+  });
+  TestClient client(cluster, cluster.wait_leader(), "main");
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): it is only looked at
+  auto& machine = const_cast<kv::Machine&>(*cluster.node(1).node->machine(kMain));
+  const auto is_rewriting = [&machine] { return machine.rewriter() != nullptr; };
+  fill_at_once(client);
+  EXPECT_GT(time_under_load(cluster, client, "PING", is_rewriting), kPacedTime * 3 / 4);
+  cluster.run_for(100ms);
+  TestClient writer(cluster, 1, "main");
+  fill_at_once(writer);
+  EXPECT_LT(time_under_load(cluster, writer, "SET k " + Bytes(20'000, 'v'), is_rewriting),
+            kPacedTime / 2);
+}
+
+TEST(Pacing, ABusyNodeLoadsASnapshotWithPauses) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.log_keep_bytes = 1;
+    options.checkpoint_interval = 100ms;
+  });
+  const auto leader = cluster.wait_leader();
+  const auto follower = leader % 3 + 1;
+  TestClient writer(cluster, leader, "main");
+  cluster.crash(follower);
+  fill_at_once(writer);
+  for (int i = 0; i < 3; ++i) {  // until the log is truncated
+    cluster.run_for(1s);
+    fill(writer, 1);
+  }
+  cluster.start(follower);
+  const auto& node = cluster.node(follower);
+  const auto is_loading = [&node] {
+    return has_logged(node, "partition 1: installed a snapshot") &&
+           node.node->machine(kMain)->size() < kPacedKeys;
+  };
+  EXPECT_GT(time_under_load(cluster, writer, "SET k v", is_loading), kPacedTime / 4);
 }
 
 TEST(Pacing, TheScanOfABusyNodeFindsDamage) {

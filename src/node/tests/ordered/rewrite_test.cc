@@ -3,7 +3,7 @@
 
 #include "base/test_mutant.h"
 #include "kv/machine/test_log.h"
-#include "node/replication/ordered/checkpoint/checkpointer.h"
+#include "node/replication/ordered/checkpoint/rewrite_policy.h"
 #include "node/tests/test_cluster.h"
 
 namespace kvorum::node::rewrite_test {

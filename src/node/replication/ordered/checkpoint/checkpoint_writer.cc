@@ -16,6 +16,7 @@ namespace {
 // In each period, encoding gets this part of a work slice: by default, about 250 short records.
 constexpr Duration kEncodingPeriod = std::chrono::microseconds(600);
 constexpr std::int64_t kEncodingSlicePart = 32;
+constexpr int kMaxEncodingSlowdown = 4;  // while the event loop is late
 // The first slice, so that a small checkpoint needs no other, and those of an urgent one.
 constexpr std::int64_t kLongSliceFactor = 4;
 // An urgent one also encodes about twice as much as was changed since its last slice.
@@ -115,7 +116,9 @@ void CheckpointWriter::encode_slice(Instant now) {
         kLongSliceFactor * budget_ns + kNsPerChangedByte * static_cast<std::int64_t>(changed);
   }
   encode(state_.id == kMetaPartition ? INT64_MAX : budget_ns);
-  timer_.set(step_ == Step::kEncoding ? now + kEncodingPeriod : Instant::max());
+  const auto slowdown = std::min(runtime_.pacer().own_slowdown(now), kMaxEncodingSlowdown);
+  const auto period = kEncodingPeriod * (urgent_ ? 1 : slowdown);
+  timer_.set(step_ == Step::kEncoding ? now + period : Instant::max());
 }
 
 void CheckpointWriter::encode(std::int64_t budget_ns) {

@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/mutant.h"
-#include "kv/storage/rewriter.h"
+#include "kv/storage/table.h"
 #include "model/cluster/meta.h"
 
 namespace kvorum::node {
@@ -21,16 +20,10 @@ constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while
 constexpr std::size_t kDirtyPart = 8;
 constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
 
-// Checkpoints are skipped only while one interval logs so many times Options::rewrite_bytes.
-constexpr std::size_t kBusyLogFactor = 2;
-// So many changes end that. It limits the checkpoint that follows an abandoned rewrite.
-constexpr std::uint64_t kMaxSkippedBytes = std::uint64_t{1} << 30;
-constexpr std::size_t kStoredKeyOverhead = 12;
-constexpr std::int64_t kPercentSteps = 1024;
-
 // A cursor is reported within one checkpoint of its opening, plus a snapshot or a repair.
 constexpr std::size_t kRememberedCheckpoints = 3;
 
+constexpr Duration kHurryAfter = 10s;  // a backup may be waiting
 constexpr Duration kMaxEvictionPause = 200ms;
 constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for the disk
 
@@ -38,15 +31,6 @@ constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for th
 // MB a second, two more to half of that, and so on.
 constexpr std::size_t kUnthrottledCheckpoints = 2;
 constexpr Duration kDelayPerByte{20};
-
-// A fraction of the interval that differs between nodes and between partitions. Multiples of the
-// golden ratio are spread evenly however many there are.
-Duration staggered(Duration interval, NodeId node, PartitionId partition) {
-  constexpr std::int64_t kSteps = 1024;
-  constexpr std::int64_t kGolden = 633;
-  const auto number = std::int64_t{node.value()} + 7 * std::int64_t{partition.value()};
-  return interval - interval / kSteps * (number * kGolden % kSteps);
-}
 
 }  // namespace
 
@@ -106,80 +90,32 @@ bool Checkpointer::has_much_to_write() const {
           memory_.available_to(state_.id) == 0);
 }
 
-// An abandoned rewrite is followed by one large checkpoint, so that must fit in memory too.
-bool Checkpointer::has_room_to_rewrite() const {
-  const auto budget = runtime_.options().memory_budget;
-  return !disk_.is_low() &&
-         (budget == 0 || memory_.used() <= budget / 2 || KVORUM_MUTANT(kRewriteOfColdValues));
-}
-
-// Whether the log, or the changes that no checkpoint has, have reached that much of their limits.
-// At 100 percent a rewrite begins, and at 200 it is abandoned.
-bool Checkpointer::has_skipped_too_much(std::uint64_t percent) const {
-  // A quarter is left for the log that is written during the rewrite.
-  return replay_.should_shrink(memory_.plan().replay_bytes / 400 * 3 * percent) ||
-         state_.machine->dirty_bytes() >= kMaxSkippedBytes / 100 * percent;
-}
-
 void Checkpointer::allow_rewrites(bool on) {
   allows_rewrites_ =
       on && state_.id != kMetaPartition && newest() >= checkpoint_wanted_ && !needs_checkpoint_;
   if (rewrite_.is_active() &&
-      (!allows_rewrites_ || !has_room_to_rewrite() || has_skipped_too_much(200))) {
+      (!allows_rewrites_ || !policy_.has_room() || policy_.has_skipped_too_much(200))) {
     rewrite_.abandon();
   }
 }
 
-bool Checkpointer::can_rewrite() {
-  const auto& machine = *state_.machine;
-  const auto bytes = machine.table().logical_bytes();
-  // The switch writes all changed chunks, so a rewrite saves nothing on them.
-  if (!allows_rewrites_ || needs_checkpoint_ || has_tried_rewrite_ ||
-      bytes < runtime_.options().rewrite_bytes || bytes > kRewriteGain * kMaxSkippedBytes ||
-      machine.cold() > 0 || machine.stored_generation() != machine.generation() ||
-      2 * machine.dirty_chunk_bytes() > machine.dirty_bytes() || !has_room_to_rewrite() ||
-      !disk_.can_spare(2 * memory_.used())) {
-    return false;
-  }
-  can_sort_ = can_sort_ ? *can_sort_ : kv::Rewriter::can_sort(machine.table());
-  return *can_sort_;
-}
-
 // Returns whether the checkpoint that is due is skipped for a rewrite, which begins now or later.
 bool Checkpointer::prefers_rewrite(Now now) {
-  if (!can_rewrite()) {
+  if (!allows_rewrites_ || needs_checkpoint_ || !policy_.can_rewrite()) {
     return false;
   }
-  const auto& options = runtime_.options();
-  const auto& table = state_.machine->table();
-  const auto log = replay_.bytes();
-  if (timer_.is_due(now.mono) &&
-      log - replay_at_interval_ >= kBusyLogFactor * options.rewrite_bytes) {
-    replay_at_interval_ = log;
+  if (timer_.is_due(now.mono) && policy_.renew_interval()) {
     retention_.on_checkpoint();
-    timer_.set(now.mono + options.checkpoint_interval);
+    timer_.set(now.mono + runtime_.options().checkpoint_interval);
   }
-  const auto data =
-      table.logical_bytes() - table.size() * (kv::Table::kKeyOverhead - kStoredKeyOverhead);
-  // Between 1.25 and 1.75 times the data, so that replicas and partitions take turns.
-  const auto percent =
-      125 +
-      staggered(Duration(kPercentSteps), runtime_.self(), state_.id).count() * 50 / kPercentSteps;
-  const bool is_log_full =
-      log >= data / 100 * static_cast<std::uint64_t>(percent) || has_skipped_too_much(100);
-  const auto step = next_rewrite_step({.data = data,
-                                       .changed = table.dirty_bytes(),
-                                       .log = log,
-                                       .may_wait = !timer_.is_due(now.mono) && !is_log_full});
-  if (step != RewriteStep::kRewrite) {
+  if (const auto step = policy_.next_step(timer_.is_due(now.mono)); step != RewriteStep::kRewrite) {
     return step == RewriteStep::kWait;
   }
   if (!rewrite_.may_begin()) {
     timer_.set(timer_.is_due(now.mono) ? now.mono + kPostponement : timer_.at());
-    return !has_skipped_too_much(125);
+    return !policy_.has_skipped_too_much(125);
   }
-  has_tried_rewrite_ = true;
-  if (kv::Rewriter::can_sort(table)) {  // a slot may have grown while checkpoints were skipped
+  if (policy_.attempt()) {
     retention_.on_checkpoint();
     rewrite_.begin(now.mono);
   }
@@ -206,10 +142,13 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   // A backup holds each partition until its checkpoint begins, so those do not take turns if all
   // fit in memory.
   const bool is_crowded =
-      writing_.total() >= memory_.plan().writing_bytes && !(is_required && has_room_to_rewrite());
+      writing_.total() >= memory_.plan().writing_bytes && !(is_required && policy_.has_room());
   if (writer_) {
+    const bool delays_others =
+        is_crowded && replay_.total() - replay_.bytes() >= memory_.plan().checkpoint_bytes;
     // No value is evicted until it is written.
-    if (is_large || is_required || is_crowded || memory_.available_to(state_.id) == 0) {
+    if (is_large || is_required || delays_others || now.mono - began_at_ >= kHurryAfter ||
+        memory_.available_to(state_.id) == 0) {
       writer_->hurry();
     }
     return;
@@ -240,9 +179,8 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
 
 void Checkpointer::begin(store::Batch unwritten, Now now) {
   replay_.set(0);
-  replay_at_interval_ = 0;
-  needs_checkpoint_ = has_tried_rewrite_ = false;
-  can_sort_.reset();
+  needs_checkpoint_ = false;
+  policy_.reset();
   begun_ = current_digests();
   state_.machine->begin_checkpoint(raft::encode(state_.config), stores_digests_);
   writer_.emplace(runtime_, disk_, state_, on_timer_, std::move(unwritten));
@@ -285,8 +223,7 @@ void Checkpointer::on_state_replaced() {
   durable_applied_ = state_.machine->applied();
   remember(current_digests());
   replay_.set(0);
-  replay_at_interval_ = 0;
-  can_sort_.reset();
+  policy_.reset();
   rewrite_.on_state_replaced();
   retention_.on_state_replaced();
 }

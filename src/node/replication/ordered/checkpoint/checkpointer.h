@@ -14,6 +14,7 @@
 #include "node/replication/ordered/checkpoint/checkpoint_writer.h"
 #include "node/replication/ordered/checkpoint/log_retention.h"
 #include "node/replication/ordered/checkpoint/rewrite.h"
+#include "node/replication/ordered/checkpoint/rewrite_policy.h"
 #include "store/store.h"
 
 namespace kvorum::node {
@@ -35,27 +36,6 @@ constexpr CheckpointStep next_checkpoint_step(DueCheckpoint due) {
     return CheckpointStep::kSkip;
   }
   return due.is_crowded ? CheckpointStep::kPostpone : CheckpointStep::kBegin;
-}
-
-// A partition whose checkpoint is due, and which could be rewritten instead. Sizes are in bytes.
-struct DueRewrite {
-  std::uint64_t data;
-  std::uint64_t changed;  // of that
-  std::uint64_t log;      // since the last checkpoint
-  bool may_wait;          // the log is growing fast, and has not reached its limit
-};
-enum class RewriteStep : std::uint8_t { kWait, kRewrite, kCheckpoint };
-
-// A changed record costs a checkpoint and its compactions about so many times what any record costs
-// a rewrite.
-inline constexpr std::uint64_t kRewriteGain = 4;
-
-// A checkpoint saves little if it is nearly as large as the log that it replaces.
-constexpr RewriteStep next_rewrite_step(DueRewrite due) {
-  if (due.may_wait && 2 * due.changed >= due.log) {
-    return RewriteStep::kWait;
-  }
-  return kRewriteGain * due.changed >= due.data ? RewriteStep::kRewrite : RewriteStep::kCheckpoint;
 }
 
 class Checkpointer {
@@ -87,7 +67,6 @@ class Checkpointer {
   // In every iteration. If it is off, or a checkpoint is needed soon, a rewrite is abandoned.
   void allow_rewrites(bool on);
   Rewrite& rewrite() { return rewrite_; }
-  bool is_rewrite_urgent() const { return has_skipped_too_much(125); }
   // Begins a checkpoint or a rewrite if one is due and `allowed`. The keys must not be locked.
   void begin_if_due(bool allowed, Now now);
   // Of the checkpoint in progress; null if there is none.
@@ -119,9 +98,6 @@ class Checkpointer {
   bool has_changes() const;
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
-  bool has_room_to_rewrite() const;
-  bool has_skipped_too_much(std::uint64_t percent) const;
-  bool can_rewrite();
   bool prefers_rewrite(Now now);
 
   Runtime& runtime_;
@@ -138,15 +114,13 @@ class Checkpointer {
   std::optional<CheckpointWriter> writer_;
   Rewrite rewrite_{runtime_, disk_, state_, on_timer_};
   bool allows_rewrites_ = false;
-  bool needs_checkpoint_ = false;   // the next one cannot be skipped or replaced by a rewrite
-  bool has_tried_rewrite_ = false;  // since the last checkpoint
-  std::optional<bool> can_sort_;    // kv::Rewriter::can_sort(), asked once between checkpoints
-  std::size_t replay_at_interval_ = 0;
+  bool needs_checkpoint_ = false;  // the next one cannot be skipped or replaced by a rewrite
   Instant began_at_;
   Instant evict_until_ = Instant::min();
   LogRetention retention_{runtime_, disk_, memory_, state_};
   SharedTotal::Part replay_{memory_.replay()};
   SharedTotal::Part writing_{memory_.writing()};
+  RewritePolicy policy_{runtime_, disk_, memory_, state_, replay_};
 };
 
 }  // namespace kvorum::node

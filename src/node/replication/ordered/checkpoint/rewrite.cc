@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/mutant.h"
 #include "kv/storage/rewriter.h"
 #include "node/base/options.h"
@@ -12,7 +14,7 @@ namespace {
 // In each period, it gets this part of a work slice: by default, about 500 short records.
 constexpr Duration kRewritePeriod = std::chrono::microseconds(1000);
 constexpr std::int64_t kRewriteSlicePart = 16;
-constexpr std::int64_t kUrgentRewriteFactor = 4;
+constexpr std::size_t kMaxRewriteParts = 8;  // while the logs grow fast
 constexpr std::size_t kMaxUnwrittenSlices = 16;
 
 // Beyond those that FLUSHDB, a repair and the next snapshot take.
@@ -35,6 +37,7 @@ void Rewrite::begin(Instant now) {
   copy_ = generation_of_rewrite(state_.machine->generation());
   step_ = Step::kCopying;
   turn_.set(1);
+  next_slice_ = now;
   timer_.set(now);
 }
 
@@ -53,24 +56,33 @@ void Rewrite::end() {
 
 void Rewrite::on_state_replaced() { end(); }
 
-bool Rewrite::is_slice_due(Instant now) const {
-  return timer_.is_due(now) && (step_ == Step::kAbandoned ||
-                                (step_ == Step::kCopying &&
-                                 unwritten_slices_ < kMaxUnwrittenSlices && slice_.count() == 0));
+bool Rewrite::is_slice_due(Instant now) {
+  if (step_ != Step::kCopying || unwritten_slices_ >= kMaxUnwrittenSlices || slice_.count() > 0) {
+    return step_ == Step::kAbandoned;
+  }
+  const auto due_at = std::max(next_slice_, runtime_.pacer().ready_at(Pacer::kRewrite));
+  if (now < due_at) {
+    timer_.set(due_at);
+  }
+  return now >= due_at;
 }
 
-void Rewrite::run_slice(bool is_urgent, Instant now) {
+void Rewrite::run_slice(Instant now) {
   auto* const rewriter = state_.machine->rewriter();
-  const auto slice_ns = runtime_.options().work_slice.count();
   if (rewriter == nullptr || step_ == Step::kAbandoned) {
     state_.machine->cancel_rewrite();
     end();
     return timer_.set(now);  // for the checkpoint that is waiting
   }
-  timer_.set(now + kRewritePeriod);
+  next_slice_ = now + kRewritePeriod;
+  timer_.set(next_slice_);
+  auto& pacer = runtime_.pacer();
+  const auto parts = std::clamp<std::size_t>(
+      pacer.credit(Pacer::kRewrite) / Pacer::kSmallChunkBytes, 1, kMaxRewriteParts);
+  const auto part_ns = runtime_.options().work_slice.count() / kRewriteSlicePart;
   store::RowChanges slice;
-  const bool is_done =
-      rewriter->copy(slice_ns / kRewriteSlicePart * (is_urgent ? kUrgentRewriteFactor : 1), slice);
+  const bool is_done = rewriter->copy(part_ns * static_cast<std::int64_t>(parts), slice);
+  pacer.on_chunk(Pacer::kRewrite, slice.bytes(), now);
   if (step_ == Step::kCopying) {  // it may have been abandoned while the slice was suspended
     slice_ = std::move(slice);
     step_ = is_done ? Step::kCopied : step_;

@@ -35,9 +35,10 @@ class Rewrite {
   // The state machine is another one now.
   void on_state_replaced();
 
-  bool is_slice_due(Instant now) const;
+  // If the Pacer delays it, the timer follows.
+  bool is_slice_due(Instant now);
   // On a fiber it may be suspended; the state must not change meanwhile.
-  void run_slice(bool is_urgent, Instant now);
+  void run_slice(Instant now);
   // Returns whether it has added records to the batch. on_written() must then follow.
   bool drain(store::Batch& batch);
   void on_written() { --unwritten_slices_; }
@@ -55,7 +56,8 @@ class Rewrite {
   Runtime& runtime_;
   AppliedState& state_;
   SharedTotal::Part turn_;
-  Timer timer_;  // of the next slice
+  Timer timer_;
+  Instant next_slice_;  // at the earliest
   Step step_ = Step::kIdle;
   Generation copy_;
   bool has_staged_ = false;  // the disk has records of that generation

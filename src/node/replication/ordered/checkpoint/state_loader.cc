@@ -6,23 +6,26 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/mutant.h"
+#include "kv/storage/table.h"
 #include "model/cluster/meta.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kLoadSliceBytes = std::size_t{64} << 10;
+constexpr std::size_t kFreeSliceBytes = std::size_t{16} << 10;  // take as long to load
 constexpr std::size_t kMaxWaitingEntryBytes = std::size_t{64} << 20;
 
 }  // namespace
 
 StateLoader::StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedState& state,
-                         CopiedCheckpoint checkpoint, Output& out)
+                         CopiedCheckpoint checkpoint, Timer::Callback on_timer, Output& out)
     : runtime_(runtime),
       memory_(memory),
       state_(state),
       checkpoint_(std::move(checkpoint)),
       id_(runtime.iteration()),
+      pause_(runtime.timers(), std::move(on_timer)),
       machine_(std::make_unique<kv::Machine>(state.id, runtime.options().kv)),
       old_key_bytes_(state.machine->key_bytes()),
       is_freeing_(state.id != kMetaPartition) {
@@ -44,6 +47,16 @@ bool StateLoader::accepts_entries() const {
 }
 
 void StateLoader::advance(Output& out) {
+  auto& pacer = runtime_.pacer();
+  const auto now = runtime_.now().mono;
+  const auto ready_at = state_.id == kMetaPartition ? now : pacer.ready_at(Pacer::kLoad);
+  pause_.set(now < ready_at ? ready_at : Instant::max());
+  if (pause_.is_set()) {
+    return;
+  }
+  if (is_freeing_ || !records_.empty()) {
+    pacer.on_chunk(Pacer::kLoad, is_freeing_ ? kFreeSliceBytes : records_.size(), now);
+  }
   is_freeing_ = is_freeing_ && state_.machine->free_some();
   if (is_freeing_) {
     return;

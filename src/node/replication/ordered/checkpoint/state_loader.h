@@ -1,4 +1,4 @@
-// Loads the checkpoint that a snapshot or a repair has stored, a slice in each iteration.
+// Loads the checkpoint that a snapshot or a repair has stored, in slices at the Pacer's rate.
 //
 // It first frees the keys of the old state, so a node never holds two key tables of a partition.
 // The caller keeps that state locked meanwhile. Group 0 is small and never locked, so it keeps its
@@ -23,13 +23,15 @@ class StateLoader {
  public:
   // The checkpoint must be on disk.
   StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedState& state,
-              CopiedCheckpoint checkpoint, Output& out);
+              CopiedCheckpoint checkpoint, Timer::Callback on_timer, Output& out);
 
   void on_read(CursorDone done);
   // Does one slice. Stops the node if the disk returns other records than it was given.
   void advance(Output& out);
-  // Whether the next slice needs no answer from the disk.
-  bool has_work() const { return is_freeing_ || arrived_ || !records_.empty(); }
+  // Whether the next slice needs neither a pause nor an answer from the disk.
+  bool has_work() const {
+    return !pause_.is_set() && (is_freeing_ || arrived_ || !records_.empty());
+  }
   bool is_done() const { return is_done_; }
   std::unique_ptr<kv::Machine> take() { return std::move(machine_); }
 
@@ -52,6 +54,7 @@ class StateLoader {
   AppliedState& state_;
   CopiedCheckpoint checkpoint_;
   std::uint64_t id_;  // of its jobs
+  Timer pause_;
   std::unique_ptr<kv::Machine> machine_;
   std::size_t old_key_bytes_;
   std::uint64_t loaded_bytes_ = 0;
