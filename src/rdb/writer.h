@@ -14,6 +14,9 @@ namespace kvorum::rdb {
 inline constexpr ByteView kFileSignature = "REDIS0010";
 // Names data that an export may lack. Redis logs a property whose name begins with a percent sign.
 inline constexpr ByteView kWarningProperty = "%kvorum-warning";
+// With a text appended: what could not be checked, in an export that counts as complete. Its value
+// is empty, for the reason below.
+inline constexpr ByteView kNoteProperty = "%kvorum-note:";
 // With the name of a keyspace appended, it says that an export omits that keyspace, which has
 // keys. Its value is empty, so that no release of `kvorum import` takes it for data that it cannot
 // import.

@@ -149,6 +149,7 @@ int take_backup(BackupFlags& flags) {
     return report_no_backup(kept.error());
   }
   node.report_completion();
+  input.print_warnings();
   fmt::print(stderr, "Backed up {}\n", input.summary());
   return kOk;
 }
@@ -163,8 +164,8 @@ int verify_backup(const std::string& path) {
   if (!verified) {
     return complain(backup_exit_code(verified.error()), verified.error().detail);
   }
+  input.print_warnings();
   if (!input.is_complete()) {
-    input.print_warnings();
     return complain(
         kFailed,
         "the backup is undamaged but incomplete. `kvorum restore` accepts it: " + input.summary());

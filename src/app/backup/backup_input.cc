@@ -71,6 +71,9 @@ void BackupInput::note(const node::BackupFrame& frame) {
     keys_ += records->keys;
   } else if (const auto* warning = std::get_if<node::BackupWarning>(&frame)) {
     warnings_.emplace_back(warning->text);
+    is_complete_ = false;
+  } else if (const auto* unchecked = std::get_if<node::BackupNote>(&frame)) {
+    warnings_.emplace_back(unchecked->text);
   }
 }
 

@@ -26,7 +26,7 @@ class BackupInput {
   // "1,234 keys in 3 keyspaces (5.6 MB), taken at ..."
   std::string summary() const;
   // Otherwise it may lack acknowledged writes, as its warnings say.
-  bool is_complete() const { return warnings_.empty(); }
+  bool is_complete() const { return is_complete_; }
   void print_warnings() const;
 
  private:
@@ -39,6 +39,7 @@ class BackupInput {
   std::uint64_t keys_ = 0;
   std::uint64_t bytes_ = 0;
   std::vector<std::string> warnings_;
+  bool is_complete_ = true;
   StatusLine progress_;
 };
 

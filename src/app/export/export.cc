@@ -89,6 +89,9 @@ Result<ExportSummary> write_export(ByteView export_bytes, bool for_valkey, Outpu
   };
   const auto warn = [&](ByteView name, ByteView text) {
     counts.on_property(name);
+    if (name.starts_with(rdb::kNoteProperty)) {
+      console.print("warning: " + printable(name.substr(rdb::kNoteProperty.size())));
+    }
     if (auto omission = export_omission(name, text); !omission.empty()) {
       summary.omissions.insert(std::move(omission));
     }

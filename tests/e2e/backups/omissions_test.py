@@ -75,13 +75,13 @@ WITH_ALL_NODES = [
 ]
 
 LEADERLESS = "KV.KEYSPACE CREATE carts leaderless {}; SELECT carts; KV.AT all SET k v"
-UNUSED = "KV.KEYSPACE CREATE carts leaderless"
 MAY_LACK = "keyspace 'carts' may lack writes that only node 3 had"
-# Node 3 is killed after the commands. The keyspace `fast` is dropped before.
+UNCHECKED = "warning: keyspace 'fast' may lack writes that only node 3 had"
+# Node 3 is killed after the commands.
 WITHOUT_A_NODE = [
-    ("no write of an ordered keyspace", "SET k v", "backup OUT", 0, "Backed up 1 key"),
-    ("the first writes", UNUSED, "backup OUT", 1, "run KV.KEYSPACE DROP carts"),
-    ("the first writes", UNUSED, "export OUT --map-db carts=5", 1, MAY_LACK),
+    ("no write of an empty keyspace", "SET k v", "backup OUT", 0, "Backed up 1 key"),
+    ("a check of an empty keyspace", "SET k v", "backup OUT", 0, UNCHECKED),
+    ("a check of an empty keyspace", "SET k v", "export OUT --map-db fast=5", 0, UNCHECKED),
     ("no write with W=2", LEADERLESS.format("w=2"), "backup OUT", 0, "Backed up 1 key"),
     ("no write at quorum", LEADERLESS.format("level=quorum"), "backup OUT", 0, "Backed up 1 key"),
     ("writes with W=1", LEADERLESS.format("w=1"), "backup OUT", 1, MAY_LACK),
@@ -149,7 +149,6 @@ class Omissions(ClusterTest):
             self.cluster.ask(1, "FLUSHALL")
 
     def test_each_omission_has_its_exit_code_and_message(self):
-        self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast")
         for row in WITH_ALL_NODES + WITHOUT_A_NODE:
             omitted, commands, line, code, message = row
             with self.subTest(f"{line}: {omitted}"), self.prepared(commands, row in WITHOUT_A_NODE):

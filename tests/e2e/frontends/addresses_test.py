@@ -129,7 +129,6 @@ class Backups(AddressTest):
         for node in (1, 2, 3):
             self.start(node, "--bind", "127.0.0.2")
         self.wait_for_writes_at("127.0.0.2")
-        self.ask_at("127.0.0.2", self.port(1), "KV.KEYSPACE", "DROP", "fast")  # it has w=1
         self.stop(1)
         run("backup", "--config", self.path("cluster.toml"), "--out", self.path("backup"))
         self.assertIn(f"127.0.0.2:{self.port(1)}: Connection refused",

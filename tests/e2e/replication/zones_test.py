@@ -151,7 +151,6 @@ class Zones(unittest.TestCase):
         self.start_queue()
         self.await_progress()
         gaps = [self.measure(self.place), self.measure(self.grow)]
-        self.hosts[4].ask("KV.KEYSPACE", "DROP", "fast")  # the backup need not wait for its refill
         self.measure(self.fail_zone)
         gaps += [self.measure(self.return_zone), self.measure(self.back_up)]
         self.restore()

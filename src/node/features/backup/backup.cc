@@ -88,6 +88,7 @@ Result<void> Backup::begin_file() {
         });
   }
   const auto first = header();
+  has_notes_ = deps_.cluster.version.allows(kBackupNotesSince);
   time_ = first.time;
   encoder_.add(first, piece_);
   return {};
@@ -302,10 +303,18 @@ Result<void> Backup::read_leaderless() {
 
 void Backup::end_file() {
   if (leaderless_) {
-    for (const auto& text : leaderless_->warnings()) {
+    for (const auto& text : leaderless_->warnings(true)) {
       format_ == Format::kRdb ? put_rdb_warning(text, piece_)
                               : encoder_.add(BackupWarning{text}, piece_);
       time_.reset();
+    }
+    for (const auto& warning : leaderless_->warnings(false)) {
+      const auto text = warning + ". The keyspace is empty at the other nodes";
+      if (format_ == Format::kRdb) {
+        rdb::put_property(piece_, Bytes(rdb::kNoteProperty).append(text));
+      } else if (has_notes_) {
+        encoder_.add(BackupNote{text}, piece_);
+      }
     }
   }
   for (const auto& name : rdb_.probed()) {

@@ -47,6 +47,7 @@ struct PayloadWriter {
     out += records.records;
   }
   void operator()(const BackupWarning& warning) const { out += warning.text; }
+  void operator()(const BackupNote& note) const { out += note.text; }
   void operator()(const BackupEnd&) const {}
 
   Bytes& out;
@@ -99,6 +100,8 @@ Result<BackupFrame> read_frame(std::uint8_t type, ByteView payload) {
       return BackupWarning{payload};
     case 4:
       return BackupEnd{};
+    case 5:
+      return BackupNote{payload};
     default:
       break;
   }

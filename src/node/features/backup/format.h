@@ -44,9 +44,15 @@ struct BackupWarning {
 
 struct BackupEnd {};
 
+// Names a replica that could not be checked, of a keyspace that is empty at all others. The backup
+// counts as complete. From cluster version 21 on.
+struct BackupNote {
+  ByteView text;
+};
+
 // The order is part of the format.
-using BackupFrame =
-    std::variant<BackupHeader, BackupPartition, BackupRecords, BackupWarning, BackupEnd>;
+using BackupFrame = std::variant<BackupHeader, BackupPartition, BackupRecords, BackupWarning,
+                                 BackupEnd, BackupNote>;
 
 // Whether the file begins with the signature.
 bool is_backup(ByteView file);

@@ -269,21 +269,14 @@ void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, ByteVie
   missing_.try_emplace({keyspace.name, node}, reason);
 }
 
-// A keyspace that looks empty is no exception: a replica accepts its first write without the
-// others.
-std::vector<std::string> LeaderlessCopy::warnings() const {
+std::vector<std::string> LeaderlessCopy::warnings(bool with_keys) const {
   std::vector<std::string> texts;
   for (const auto& [replica, reason] : missing_) {
-    const auto& [name, node] = replica;
-    if (!without_quorum_.contains(name)) {
+    if (!without_quorum_.contains(replica.first) || may_have_keys(replica.first) != with_keys) {
       continue;
     }
-    texts.push_back(fmt::format("keyspace '{}' may lack writes that only node {} had: {}", name,
-                                node.value(), reason));
-    if (!may_have_keys(name)) {
-      texts.back() += fmt::format(
-          ". It is empty at the other nodes; if you do not use it, run KV.KEYSPACE DROP {}", name);
-    }
+    texts.push_back(fmt::format("keyspace '{}' may lack writes that only node {} had: {}",
+                                replica.first, replica.second.value(), reason));
   }
   return texts;
 }

@@ -330,14 +330,6 @@ TEST_F(Backups, MergeLeaderlessReplicasAndNameTheMissingOnes) {
   EXPECT_EQ(run(*copy, 1, {"SELECT fast", "MGET old deleted new"}), R"(["2" nil "2"])");
 }
 
-TEST_F(Backups, AreIncompleteWithoutTheFirstWriteOfALeaderlessKeyspace) {
-  cluster_.run_for(1s);
-  cluster_.cut(2, 1);
-  cluster_.cut(2, 3);
-  EXPECT_EQ(run(cluster_, 2, {"SELECT fast", "SET first 1"}), "OK");
-  EXPECT_THAT(warnings_of(download(cluster_, 1)), ElementsAre(HasSubstr("only node 2 had")));
-}
-
 TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
   run(cluster_, 1, {"SELECT fast", "SET k v"});
   // Node 2 gets the first request for a page late, while the link to `busy` makes progress.

@@ -33,10 +33,6 @@ Result<void> BackupFile::each_frame(
   }
 }
 
-bool BackupFile::is_complete_in(ByteView keyspace) const {
-  return warnings.find(fmt::format("keyspace '{}'", keyspace)) == Bytes::npos;
-}
-
 HistoryRecord BackupFile::as_read() const {
   HistoryRecord read;
   read.node = node.value();
@@ -113,11 +109,12 @@ Result<void> Backups::verify(BackupFile& file) const {
                       partition.id.value(), machine.applied().value());
   });
   return file.each_frame([&](const node::BackupFrame& frame) {
-    if (const auto* warning = std::get_if<node::BackupWarning>(&frame)) {
-      file.warnings += warning->text;
-    }
+    file.has_warning = file.has_warning || std::holds_alternative<node::BackupWarning>(frame);
     if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
       file.table = header->keyspaces;
+    } else if (const auto* records = std::get_if<node::BackupRecords>(&frame)) {
+      const auto* notes = file.table.find(kNotesKeyspace);
+      file.has_notes |= records->keys > 0 && notes != nullptr && notes->has(records->partition);
     }
     return checker.add(frame);
   });
@@ -177,9 +174,10 @@ void Backups::check_restore(const BackupFile& file, const Ledger::Contents& surv
               fmt::format("it has {} entries, and the backup {}", contents.entries.size(),
                           file.entries.size()));
   }
-  // A note that the original still has was on one of its replicas during the backup.
+  // A note that the original still has was on one of its replicas during the backup. A keyspace
+  // that is empty at all reached replicas gets no warning.
   for (const auto& note : ledger_.notes_before(file.start)) {
-    if (file.is_complete_in(kNotesKeyspace) && surviving.notes.contains(note) &&
+    if (file.has_notes && !file.has_warning && surviving.notes.contains(note) &&
         !contents.notes.contains(note)) {
       copy.fail(Failure::kSafety, "a restore serves the backup", "it lacks " + note);
     }

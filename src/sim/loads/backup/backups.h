@@ -23,10 +23,10 @@ struct BackupFile {
   std::set<std::string> entries = {};  // of the ledger
   std::map<PartitionId, std::uint64_t> digests = {};
   KeyspaceTable table = {};
-  Bytes warnings = {};
+  bool has_warning = false;
+  bool has_notes = false;
   Instant end = {};
 
-  bool is_complete_in(ByteView keyspace) const;
   HistoryRecord as_read() const;  // with its node and times
   Result<void> each_frame(const std::function<Result<void>(const node::BackupFrame&)>& visit) const;
 };

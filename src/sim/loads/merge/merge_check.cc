@@ -111,8 +111,7 @@ void MergeLoad::check_restored(Caller& caller, const BackupFile& file) {
     }
     observation->guarantee = "a restore serves the backup";
     observation->at = file.end;
-    const bool is_promised = has_guarantees_ && file.is_complete_in(key.keyspace);
-    for (std::size_t i = 0; is_promised && i < key.writes.size(); ++i) {
+    for (std::size_t i = 0; has_guarantees_ && !file.has_warning && i < key.writes.size(); ++i) {
       observation->required[i] = key.writes[i].acknowledged < file.start;
     }
     ++counts_["merge keys restored"];
