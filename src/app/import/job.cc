@@ -89,6 +89,18 @@ Result<void> check_has_importable_key(const Dataset& dataset, const TargetInfo& 
               : read;
 }
 
+// A Target stops at a reply such as OOM, after which the cluster still accepts TTLs.
+Result<void> activate_ttls(const Destination& to) {
+  auto restored = to.postponed.restore(to.target, to.console);
+  if (restored || to.target.status()) {
+    return restored;
+  }
+  return Target::open(to.target.endpoint()).and_then([&to](Target again) {
+    again.set_databases(to.info.merging, std::nullopt);
+    return to.postponed.restore(again, to.console);
+  });
+}
+
 // Empty without --only-db.
 std::string destination_text(const TargetInfo& info) {
   if (!info.mapping.only() || info.databases.empty()) {
@@ -346,10 +358,10 @@ Result<void> Job::load(const Dataset& dataset) {
   auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
-    state_ = fmt::format("The target has an incomplete copy, with about {} of {}{}. {}",
-                         with_commas(counts.keys), counted(summary.keys, "key"),
-                         postponed_.restore(*target_, console_) ? "" : kNoExpiry,
-                         advice_after(loaded.error()));
+    state_ =
+        fmt::format("The target has an incomplete copy, with about {} of {}{}. {}",
+                    with_commas(counts.keys), counted(summary.keys, "key"),
+                    activate_ttls(destination()) ? "" : kNoExpiry, advice_after(loaded.error()));
     return loaded;
   }
   if (!dataset.parts()[0].has_snapshot && summary.commands > 0) {
@@ -397,7 +409,7 @@ Result<void> Job::replay(const Dataset& dataset) {
     }
   }
   replayed = target_->drain().and_then([&] { return replayed; });
-  const auto restored = postponed_.restore(*target_, console_);
+  const auto restored = activate_ttls(destination());
   state_ =
       fmt::format("The target has an incomplete copy{}. {}", restored ? "" : kNoExpiry, kStartOver);
   return (replayed ? restored : replayed).map([&] {
@@ -424,7 +436,7 @@ Result<void> Job::follow(Follower& follower) {
   console_.expect_cutover();
   console_.print("Following the source. To cut over, stop its writers and then press Ctrl-C.");
   const auto followed = follower.follow();
-  const auto restored = postponed_.restore(*target_, console_);
+  const auto restored = activate_ttls(destination());
   state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
                        target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
                        restored ? "" : kNoExpiry,

@@ -58,6 +58,7 @@ class Target {
 
   // By the node's clock.
   std::int64_t now_ms() const;
+  const client::Endpoint& endpoint() const { return pipelines_.front().connection.endpoint(); }
 
  private:
   struct Awaited {
@@ -72,7 +73,6 @@ class Target {
   };
 
   explicit Target(client::Connection connection) { pipelines_.push_back({std::move(connection)}); }
-  const client::Endpoint& endpoint() const { return pipelines_.front().connection.endpoint(); }
   bool add_pipelines();
   std::optional<client::Connection> connect_again() const;
   void enqueue(Arguments request, OnReply on_reply, bool repeatable);

@@ -19,24 +19,31 @@ std::string permissions_text(const access::User& user) {
   return to_text(bare);
 }
 
-// The name of a keyspace with keys that the import does not write to, or an empty string.
-Result<std::string> find_foreign_keyspace(Target& target, const TargetInfo& info,
-                                          const std::set<std::uint64_t>& imported) {
+// A keyspace that cannot be read may have keys.
+bool may_have_keys(Target& target, std::uint64_t database) {
+  target.select(database);
+  Bytes cursor = "0";
+  do {
+    const auto page = target.call({"SCAN", cursor, "COUNT", "4096"});
+    if (!page || !page->elements.at(1).elements.empty()) {
+      return true;
+    }
+    cursor = page->elements.at(0).text;
+  } while (cursor != "0");
+  return false;
+}
+
+// The name of a keyspace with keys that the import does not write to, or an empty string. It has
+// its own connection, because a Target stops at its first error.
+std::string find_foreign_keyspace(const client::Endpoint& endpoint, const TargetInfo& info,
+                                  const std::set<std::uint64_t>& imported) {
+  auto target = Target::open(endpoint);
   for (const auto& [number, name] : info.keyspaces) {
-    for (Bytes cursor; cursor != "0" && !imported.contains(number);) {
-      target.select(number);
-      const auto page =
-          target.call({"SCAN", cursor.empty() ? "0" : ByteView(cursor), "COUNT", "4096"});
-      if (!page) {
-        return tl::unexpected(page.error());
-      }
-      if (!page->elements.at(1).elements.empty()) {
-        return name;
-      }
-      cursor = page->elements.at(0).text;
+    if (!imported.contains(number) && (!target || may_have_keys(*target, number))) {
+      return name;
     }
   }
-  return std::string();
+  return {};
 }
 
 void add_database(const access::Database& database, access::DatabaseSet& set) {
@@ -52,33 +59,33 @@ void add_database(const access::Database& database, access::DatabaseSet& set) {
 Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target& target,
                                     const TargetInfo& info, const std::set<std::uint64_t>& imported,
                                     bool replace) {
-  const auto foreign = find_foreign_keyspace(target, info, imported);
-  target.select(0);  // a leaderless keyspace would refuse the import's functions
-  if (!foreign) {
-    return tl::unexpected(foreign.error());
-  }
   UserImport planned;
   for (const auto& user : users) {
-    planned.add(user, info, *foreign, imported);
+    planned.add(user, info);
   }
   const auto existing = target.call({"ACL", "LIST"});
   const auto own = existing.and_then([&](const auto&) { return target.call({"ACL", "WHOAMI"}); });
   if (!own) {
     return tl::unexpected(own.error());
   }
+  std::map<Bytes, Bytes> present;
   for (const auto& line : existing->elements) {
     ByteView rules = line.text;
     take_until(rules, ' ');
     const Bytes name(take_until(rules, ' '));
+    present[name] = rules;
+  }
+  planned.confine(target.endpoint(), info, imported, present);
+  for (const auto& [name, rules] : present) {
     if (name == access::kDefaultUser && planned.default_) {
       planned.compare_default(rules);
     }
-    const auto found = planned.rules_.find(name);
-    if (found == planned.rules_.end() || found->second == rules) {
+    const auto found = planned.users_.find(name);
+    if (found == planned.users_.end() || to_text(found->second) == rules) {
       continue;
     }
     if (name == own->text) {
-      planned.rules_.erase(found);
+      planned.users_.erase(found);
       planned.omissions_.emplace_back("the user " + shown(name),
                                       "the import is logged in to the target as this user");
     } else if (!replace) {
@@ -90,8 +97,37 @@ Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target
   return planned;
 }
 
-void UserImport::add(const SourceUser& source, const TargetInfo& info, const std::string& foreign,
-                     const std::set<std::uint64_t>& imported) {
+// A user that the target already has with the same rules gains nothing, and stays as it is.
+void UserImport::confine(const client::Endpoint& target, const TargetInfo& info,
+                         const std::set<std::uint64_t>& imported,
+                         const std::map<Bytes, Bytes>& existing) {
+  std::optional<std::string> foreign;
+  for (auto& [name, user] : users_) {
+    if (const auto found = existing.find(name);
+        found != existing.end() && found->second == to_text(user)) {
+      continue;
+    }
+    for (auto& selector : user.selectors) {
+      if (selector.databases.all && !foreign) {
+        foreign = find_foreign_keyspace(target, info, imported);
+      }
+      if (!selector.databases.all || foreign->empty()) {
+        continue;
+      }
+      selector.databases.all = false;
+      for (const auto number : imported) {
+        add_database(use_database(number, info), selector.databases);
+      }
+      omissions_.emplace_back(
+          fmt::format("the access of the user {} to all databases", shown(name)),
+          fmt::format("the keyspace {} may have other data, so the user has only the imported "
+                      "databases; ACL SETUSER can add more with db= or alldbs",
+                      *foreign));
+    }
+  }
+}
+
+void UserImport::add(const SourceUser& source, const TargetInfo& info) {
   std::vector<Bytes> mapped;
   for (const auto& rule : source.rules) {
     const auto parts = map_select_rule(rule, source.name, info);
@@ -105,22 +141,11 @@ void UserImport::add(const SourceUser& source, const TargetInfo& info, const std
   }
   for (auto& selector : user.selectors) {
     selector.databases = map_databases(selector.databases, source.name, info);
-    if (selector.databases.all && !foreign.empty() && source.name != access::kDefaultUser) {
-      selector.databases.all = false;
-      for (const auto number : imported) {
-        add_database(use_database(number, info), selector.databases);
-      }
-      omissions_.emplace_back(
-          fmt::format("the access of the user {} to all databases", shown(source.name)),
-          fmt::format("the keyspace {} has other data, so the user has only the imported "
-                      "databases; ACL SETUSER can add more with db= or alldbs",
-                      foreign));
-    }
   }
   if (source.name == access::kDefaultUser) {
     default_ = std::move(user);
   } else {
-    rules_[source.name] = to_text(user);
+    users_[source.name] = std::move(user);
   }
 }
 
@@ -208,8 +233,9 @@ Result<std::uint64_t> UserImport::write(Target& target, Console& console) const 
     console.omit(what, reason);
   }
   std::uint64_t written = 0;
-  for (const auto& user : rules_) {
-    auto request = split_words(user.second);
+  for (const auto& user : users_) {
+    const auto rules = to_text(user.second);
+    auto request = split_words(rules);
     request.insert(request.begin(), {"ACL", "SETUSER", user.first, "reset"});
     target.send(request, [&](const wire::Reply& reply) {
       reply.is_error() ? console.omit("the user " + shown(user.first), reply.text)

@@ -19,7 +19,7 @@ namespace kvorum::app::importer {
 class UserImport {
  public:
   // Writes nothing. Without `replace`, it fails if the target has one of the users with other
-  // rules. If the target has keys outside the `imported` databases, no user gets all databases.
+  // rules. If the target has keys outside the `imported` databases, no user gains all databases.
   static Result<UserImport> plan(const std::vector<SourceUser>& users, Target& target,
                                  const TargetInfo& info, const std::set<std::uint64_t>& imported,
                                  bool replace);
@@ -31,8 +31,9 @@ class UserImport {
   Result<std::uint64_t> write(Target& target, Console& console) const;
 
  private:
-  void add(const SourceUser& source, const TargetInfo& info, const std::string& foreign,
-           const std::set<std::uint64_t>& imported);
+  void add(const SourceUser& source, const TargetInfo& info);
+  void confine(const client::Endpoint& target, const TargetInfo& info,
+               const std::set<std::uint64_t>& imported, const std::map<Bytes, Bytes>& existing);
   access::Database use_database(std::uint64_t destination, const TargetInfo& info);
   access::DatabaseSet map_databases(const access::DatabaseSet& source, ByteView user,
                                     const TargetInfo& info);
@@ -41,7 +42,7 @@ class UserImport {
                                                const TargetInfo& info);
   void compare_default(ByteView target_rules);
 
-  std::map<Bytes, std::string> rules_;  // by name, as the target's ACL LIST would show them
+  std::map<Bytes, access::User> users_;
   std::vector<std::pair<std::string, std::string>> omissions_;  // with their reasons
   std::set<std::uint64_t> databases_;
   std::optional<access::User> default_;  // of the source; it is only compared

@@ -80,6 +80,20 @@ class Export(ClusterTest):
             subprocess.run(command, capture_output=True, check=True)
             self.assertTrue(file.read_bytes().startswith(b"REDIS"))
 
+    def test_redis_cli_keeps_its_file_if_only_a_stopped_node_may_have_a_write(self):
+        file = pathlib.Path(self.cluster.dir) / "export.rdb"
+        command = ["redis-cli", "-p", str(self.cluster.port(1)), "--rdb", file]
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "db5", "leaderless", "conflict=merge", "w=1")
+        send_all(self.kvorum, [("SELECT", 5), ("SET", "k", "v")])
+        wait_for(lambda: subprocess.run(command, capture_output=True, check=False).returncode == 0,
+                 "a complete file")
+        before = file.read_bytes()
+        self.cluster.kill(3)
+        wait_for(lambda: self.cluster.pid(3) is None, "the node's exit")
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        self.assertIn("'db5' may lack writes that only node 3 had", done.stderr)
+        self.assertEqual((done.returncode, file.read_bytes()), (1, before))
+
     def test_export_names_omitted_keyspaces_and_includes_mapped_ones(self):
         file = pathlib.Path(self.cluster.dir) / "export.rdb"
         port = ("-p", self.cluster.port(1))

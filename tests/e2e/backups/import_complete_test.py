@@ -362,7 +362,10 @@ class Users(CompleteTest):
         for keyspace in ("main", "fast"):
             self.kvorum.ask("SELECT", keyspace)
             self.kvorum.ask("SET", "secret", "v")
-            self.expect(1, f"shop to all databases: the keyspace {keyspace} has other data", *flags)
+            if keyspace == "main":  # it had that access before
+                self.expect(0, "Imported 2 users", *flags)
+                self.kvorum.ask("ACL", "DELUSER", "shop")
+            self.expect(1, f"shop to all databases: the keyspace {keyspace} may have", *flags)
             self.assertEqual(re.findall(r"db=\S+", " ".join(self.users())),
                              ["db=1,2", "db=1,2", "db=0"])
             with self.cluster.connect(2) as shop:

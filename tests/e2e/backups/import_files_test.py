@@ -91,6 +91,15 @@ class AppendOnlyFiles(ImportTest):
             self.finish(process, 1, "incomplete copy", signal.SIGTERM)
             self.assertEqual(self.kvorum.ask("PEXPIRETIME", "k"), future)
 
+    def test_an_import_into_a_full_target_leaves_the_real_ttls(self):
+        future = 1 << 42
+        self.file.write_bytes(aof(f"SET k v PXAT {future}",
+                                  *(f"SET {i} {'v' * 1000}" for i in range(5000))))
+        self.addCleanup(self.kvorum.ask, "CONFIG", "SET", "maxmemory", 0)
+        self.kvorum.ask("CONFIG", "SET", "maxmemory", "1mb")
+        self.assertIn("incomplete copy. ", self.expect(1, "OOM", self.file).stderr)
+        self.assertEqual(self.kvorum.ask("PEXPIRETIME", "k"), future)
+
     def test_fields_of_a_hash_that_shrinks_at_the_activation_get_their_own_deadlines(self):
         future, kept = 1 << 42, [f"kept{i}" for i in range(20)]
         fields = {**{f"gone{i}": 1000 for i in range(3000)}, **dict.fromkeys(kept, future)}

@@ -1,6 +1,7 @@
 #include "node/features/backup/backup.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -95,14 +96,20 @@ Result<void> Backup::begin_file() {
 }
 
 // SYNC can reply with an error only before the file's first byte, so omitted keys are sought now.
+// While a node is down, that includes reading the exported leaderless keyspaces once more.
 Result<void> Backup::probe() {
   const LeaderlessCopy::Deps copy_deps{deps_.runtime, deps_.cluster, deps_.pages};
+  const auto is_probed = [this](const Keyspace& one) { return rdb_.probed().contains(one.name); };
   if (format_ == Format::kRdb && !requested_.reads_omissions) {
     if (!leaderless_) {
-      auto omitted = cut_.keyspaces();
-      std::erase_if(omitted.keyspaces,
-                    [this](const Keyspace& one) { return !rdb_.probed().contains(one.name); });
-      leaderless_.emplace(copy_deps, omitted, conn_, rdb_.probed());
+      const auto& membership = deps_.cluster.membership;
+      auto first = cut_.keyspaces();
+      if (std::ranges::all_of(membership.nodes(), [&](NodeId node) {
+            return node == deps_.runtime.self() || membership.is_up(node);
+          })) {
+        std::erase_if(first.keyspaces, std::not_fn(is_probed));
+      }
+      leaderless_.emplace(copy_deps, first, conn_, rdb_.probed());
     }
     if (auto whole = check_omissions(); !whole) {
       return whole;
@@ -115,7 +122,11 @@ Result<void> Backup::probe() {
       });
     }
   }
-  leaderless_.emplace(copy_deps, cut_.keyspaces(), conn_, rdb_.probed());
+  auto rest = cut_.keyspaces();
+  if (leaderless_) {
+    std::erase_if(rest.keyspaces, is_probed);
+  }
+  leaderless_.emplace(copy_deps, rest, conn_, rdb_.probed());
   phase_ = Phase::kOrdered;
   open_streams();
   return {};
