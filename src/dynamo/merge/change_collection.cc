@@ -95,9 +95,7 @@ void MergeRecord::Change::summarize_renewals(std::span<const ElementLifetimes::R
   }
   for (std::size_t i = 0; i < summaries.size(); ++i) {
     if (summaries[i].is_summary()) {
-      // Each write takes its own ids, so that concurrent summaries do not compete.
-      const Dot name{writer_.dot.replica, ~(2 * writer_.dot.counter + i)};
-      put(renewal_key(lifetime_id(name)), {.value = encoded(summaries[i])});
+      put(summary_key(writer_.dot, i == 0), {.value = encoded(summaries[i])});
     }
   }
 }

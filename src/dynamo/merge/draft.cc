@@ -69,6 +69,10 @@ void MergeRecord::Draft::apply(const Edit& edit) {
     save(Bytes(kRenewalsKey));
     save(Bytes(kStringKey));
     save(renewal_key(lifetime_id(writer_.dot)));
+    if (record_.element_lifetimes_.renewals().size() > kMaxUnusedRenewals) {
+      save(summary_key(writer_.dot, true));
+      save(summary_key(writer_.dot, false));
+    }
     for (const auto& renewal : record_.element_lifetimes_.renewals()) {
       save(renewal_key(renewal.lifetime));
     }

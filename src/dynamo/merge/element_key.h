@@ -33,6 +33,12 @@ inline Bytes renewal_key(std::uint64_t lifetime) {
   return key;
 }
 
+// A write puts at most two summaries of forgotten renewals: one that has passed, and one that has
+// not. It takes its own keys for them, so that concurrent summaries do not compete.
+inline Bytes summary_key(const Dot& write, bool has_passed) {
+  return renewal_key(lifetime_id({write.replica, ~(2 * write.counter + (has_passed ? 0 : 1))}));
+}
+
 // Zero unless the key is a renewal_key().
 inline std::uint64_t lifetime_in(ByteView key) {
   return key.size() == kRenewalPrefix.size() + sizeof(std::uint64_t) &&

@@ -263,6 +263,14 @@ TEST_F(ForgottenTtl, DoesNotApplyToLaterCollections) {
   EXPECT_EQ(b.at(9500), "{concurrent next}");
 }
 
+TEST_F(ForgottenTtl, LeavesNoSummaryOfADraft) {
+  cycle(10, 9000);
+  a.run(100, "sadd last expire 9000");
+  const Bytes before = test::row_bytes(a.record);
+  MergeRecord::Draft(a.record, WallMs(110)).apply(test::parse_edit("srem last").value());
+  EXPECT_EQ(test::row_bytes(a.record), before);
+}
+
 TEST_F(ForgottenTtl, OfBothSidesTakeConstantSpaceAndAreCollected) {
   std::size_t bytes = 0;
   for (std::int64_t now = 1000; now < 1100; ++now) {

@@ -62,6 +62,11 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
   if (const auto read = record_.read(store, options_.boot); !read) {
     return tl::unexpected(read.error());
   }
+  auto table = read_keyspaces(store);
+  if (!table) {
+    return tl::unexpected(table.error());
+  }
+  record_.first_life = record_.first_life || table->version == 0;  // no earlier one had a partition
   create_core(life, false, now);
   const auto frontiers = read_frontiers(store);
   if (!frontiers) {
@@ -69,10 +74,6 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
   }
   for (const auto& stored : *frontiers) {
     core_->load_frontier(stored);
-  }
-  auto table = read_keyspaces(store);
-  if (!table) {
-    return tl::unexpected(table.error());
   }
   if (table->version == 0) {
     return {};

@@ -94,6 +94,11 @@ TEST(LeaderlessSession, EndsIfAllReplicasOfAPartitionLoseTheirDisks) {
   Client reader(cluster, 2, "once");
   ASSERT_EQ(reader.ask("GET k"), "\"v\"");
   cluster.wipe(1);
+  cluster.isolate(1);
+  cluster.start(1, false);
+  cluster.run_for(1s);
+  cluster.crash(1);  // before it knows the keyspaces
+  cluster.heal();
   cluster.start(1, false);
   cluster.run_for(20s);
   EXPECT_THAT(reader.ask("GET k"), StartsWith("-LOST all replicas"));
