@@ -17,6 +17,7 @@ class RecordJob
       Redis.new(url: "redis://127.0.0.1:#{ENV.fetch("RESULT_PORT")}").set(key, 1)
     elsif kind == "fails" && !File.exist?("failed#{number}")
       File.write("failed#{number}", "")
+      sleep 0.01 while File.exist?("hold")
       raise "the first attempt fails"
     end
     File.write("done.log", "#{number}\n", mode: "a")

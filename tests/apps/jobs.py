@@ -33,6 +33,8 @@ def attempt(number, kind, due):
         redis.Redis(port=int(os.environ["RESULT_PORT"])).set(key, 1)
     elif kind == "fails" and not (failed := pathlib.Path(f"failed{number}")).exists():
         failed.touch()
+        while pathlib.Path("hold").exists():
+            time.sleep(0.01)
         raise RuntimeError("the first attempt fails")
     return perform(number, kind, due)
 

@@ -7,7 +7,7 @@ An application talks to the port in $PORT, and takes one argument:
     work     run jobs, appending a line that begins with its number to ./done.log for each
 
 A job of the kind "writes" adds a key of $RESULT_BYTES at $RESULT_PORT. One that "fails" succeeds
-when it is retried.
+when it is retried. In Python and Ruby, its first attempt lasts while ./hold exists.
 """
 # Test group: processes
 
@@ -198,6 +198,27 @@ class FullQueue(ApplicationTest):
         self.set_limit(OTHER_DATA_BYTES)
         self.work_off(running_jobs)
 
+    def retry_has_arrived(self):
+        return re.search(r"flags=N .* argv-mem=[1-9].* cmd=(?!client|brpop)",
+                         self.cluster.ask(2, "CLIENT", "LIST"))
+
+    def check_retry(self, file):
+        """The whole reserve is used up while a job runs, which then fails."""
+        (self.folder / "jobs.json").write_text('["fails"]')
+        (self.folder / "done.log").touch()
+        (self.folder / "hold").touch()
+        self.application, self.workers = file, {}
+        self.run_to_end(file, "produce")
+        self.start_worker(2)
+        self.await_workers((self.folder / "failed0").exists, "the job to start")
+        self.cluster.ask(1, "SET", "other", "x" * OTHER_DATA_BYTES)
+        self.set_limit(OTHER_DATA_BYTES * 7 // 8)
+        wait_for(lambda: "workers_paused:1" in self.cluster.ask(2, "INFO"), "the pause")
+        (self.folder / "hold").unlink()
+        self.await_workers(self.retry_has_arrived, "the retry")
+        self.cluster.ask(1, "DEL", "other")
+        self.await_jobs(1)
+
 
 class BullMQ(FullQueue):
     running = ("LLEN", "bull:jobs:active")
@@ -223,6 +244,9 @@ class Sidekiq(FullQueue):
 
     def test_finishes_the_last_job(self):
         self.check_while_full("full_sidekiq.rb", self.running)
+
+    def test_keeps_a_retry_beyond_the_reserve(self):
+        self.check_retry("full_sidekiq.rb")
 
     def test_runs_the_jobs_that_become_due(self):
         self.check_while_full("full_sidekiq.rb", self.running, SCHEDULED_JOBS="5")
@@ -251,6 +275,9 @@ class Celery(FullQueue):
 
     def test_finishes_the_last_job(self):
         self.check_while_full("full_celery.py", self.running)
+
+    def test_keeps_a_retry_beyond_the_reserve(self):
+        self.check_retry("full_celery.py")
 
 
 class RQ(FullQueue):

@@ -172,7 +172,14 @@ bool Admission::fits_disk(const Candidate& candidate) const {
     return !disk.has_used(kPausingReserve) || cmd::spec_of(write).group != Group::kStream ||
            kv::parse_stream_read(write).value_or(kv::StreamRead()).block_ms.has_value();
   }
-  return disk.accepts(write) || disk.take(workers.claim(candidate.session, write));
+  if (disk.accepts(write)) {
+    return true;
+  }
+  auto claim = workers.claim(candidate.session, write);
+  if (is_script(write) && claim.percent == kBookkeepingReserve) {
+    claim.percent = kWholeReserve;  // it may end a job, which only its leader finds out
+  }
+  return disk.take(claim);
 }
 
 Admission::Verdict Admission::ask_maxmemory(const Candidate& candidate, const Subject& subject) {

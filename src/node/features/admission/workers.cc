@@ -40,11 +40,13 @@ bool may_remove_job(const Command& write, const Partition* replica) {
   return row != nullptr && row->type() == kv::Type::kZset;
 }
 
-// `args` begin with the key.
 bool stores_retry(const CommandSpec& spec, Args args) {
-  return spec.name == "sadd"
-             ? kv::declares_queue(args.front())
-             : (kv::is_push(spec) || spec.name == "zadd") && kv::is_retried_job(args.back());
+  return (kv::is_push(spec) || spec.name == "zadd") && kv::is_retried_job(args.back());
+}
+
+bool has_local_key(Partitions& partitions, const Keyspace& keyspace, ByteView key) {
+  const auto* const replica = partitions.find(keyspace.partition_of(slot_of(key)));
+  return replica != nullptr && replica->machine().seems_to_have(key);
 }
 
 }  // namespace
@@ -60,6 +62,7 @@ struct Workers::Shape {
       enqueues |= spec.group == kList || spec.name == "xadd";
       may_store_job |= spec.group == kList || spec.group == kZset;
       is_retry |= stores_retry(spec, args);
+      declared = spec.name == "sadd" && bytes == 0 && kv::declares_queue(args[0]) ? args[0] : "";
       is_bookkeeping &= is_record || takes_lock || spec.group == kStream;
       is_size_known &= growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs;
       bytes += PendingWrites::most_stored_by(args);
@@ -84,6 +87,7 @@ struct Workers::Shape {
   bool enqueues = false;
   bool may_store_job = false;
   bool is_retry = false;
+  ByteView declared = {};  // the key, if all that it adds is the declaration of a queue
   bool is_bookkeeping = true;
   bool is_size_known = true;
   std::uint64_t bytes = 0;
@@ -140,11 +144,15 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
     return {};
   }
   unsigned percent = 0;
-  if (shape.is_retry) {
-    percent = kWholeReserve;
-  } else if (pool == nullptr || has_reserve(*keyspace, *pool)) {
-    percent = session.holds_job && shape.may_store_job ? kWholeReserve
-                                                       : allowance(*keyspace, shape.writer(), pool);
+  if (pool == nullptr || has_reserve(*keyspace, *pool)) {
+    percent = shape.is_retry || (session.holds_job && shape.may_store_job)
+                  ? kWholeReserve
+                  : allowance(*keyspace, shape.writer(), pool);
+    // A repeated declaration adds nothing. It cannot wait like a retry, as producers send it too.
+    if (!shape.declared.empty()) {
+      percent =
+          (has_local_key(deps_.partitions, *keyspace, shape.declared) ? 2 : 1) * kWholeReserve;
+    }
   }
   // A worker registers itself, and moves due jobs, before its first pop. Other programs write in
   // the same way, so this part of the reserve is too small to pause anyone.
@@ -159,14 +167,19 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
 // A refusal would lose the job, so the retry waits, even if its client disconnects.
 RequestPtr Workers::admit_retry(const Session& session, const CommandSpec& spec, Args inner,
                                 Args args) {
-  if (session.transaction.is_open() || !stores_retry(spec, inner.subspan(1))) {
+  if (session.transaction.is_open() || !stores_retry(spec, inner)) {
     return nullptr;
   }
-  const auto must_wait = [this, id = session.keyspace, slot = slot_of(inner[1]),
+  const auto must_wait = [this, id = session.keyspace, key = Bytes(inner[1]),
                           bytes = PendingWrites::most_stored_by(inner.subspan(1))] {
     const auto* const keyspace = deps_.metadata.keyspaces().find(id);
-    return keyspace != nullptr && !keyspace->leaderless() &&
-           !has_room_in_reserves(keyspace->partition_of(slot), bytes);
+    if (keyspace == nullptr || keyspace->leaderless()) {
+      return false;
+    }
+    const auto partition = keyspace->partition_of(slot_of(key));
+    return !has_room_in_reserves(partition, bytes) ||
+           (deps_.keys.refusal_at(partition, kWholeReserve) &&
+            !has_local_key(deps_.partitions, *keyspace, key));
   };
   auto gate = must_wait() ? retries_.hold(args, {}, must_wait) : nullptr;
   if (gate != nullptr) {
@@ -175,12 +188,13 @@ RequestPtr Workers::admit_retry(const Session& session, const CommandSpec& spec,
   return gate;
 }
 
+// Of the disk and of maxmemory, where there are any.
 bool Workers::has_room_in_reserves(PartitionId id, std::uint64_t bytes) const {
   const auto& pool = deps_.maxmemory.pool_of(id);
   return (deps_.partitions.find(id) == nullptr ||
           (!deps_.disk.has_used(kWholeReserve) && deps_.disk.has_room(bytes))) &&
-         !deps_.keys.refusal_at(id, kWholeReserve) &&
-         (!pool.is_exhausted() || pool.fits({kWholeReserve, bytes}));
+         (!pool.is_exhausted() || pool.fits({kWholeReserve, bytes}) || !pool.has_room_for_keys() ||
+          !has_reserve(*deps_.metadata.keyspace_of(id), pool));
 }
 
 // A worker uses several connections.

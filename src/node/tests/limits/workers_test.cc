@@ -178,6 +178,7 @@ TEST_P(WorkersAt, ARetryMayUseTheEndOfTheReserve) {
 
 TEST_P(WorkersAt, ARetryWaitsBeyondTheReserve) {
   use_up_reserve();
+  ASSERT_EQ(client().ask("SADD _kombu.binding.celery celery"), "1");
   auto worker = client();
   int sent = 0;
   for (const auto before = worker.count(); sent < 30 && worker.count() == before + sent; ++sent) {
@@ -190,6 +191,12 @@ TEST_P(WorkersAt, ARetryWaitsBeyondTheReserve) {
   worker.send("PING");
   cluster->run_for(20s);
   ASSERT_EQ(worker.count(), replies);
+  EXPECT_THAT(client().packet({"SADD _kombu.binding.celery celery", "LPUSH celery job"}),
+              ElementsAre("0", is_refused()))
+      << "producers never wait";
+  if (GetParam() == "keys") {
+    EXPECT_EQ(call(1, {"LPUSH", "jobs", kCeleryRetry}, client().conn()), "4");
+  }
   make_room();
   cluster->run_for(1s);
   EXPECT_EQ(worker.count(), replies + 2);
@@ -198,7 +205,8 @@ TEST_P(WorkersAt, ARetryWaitsBeyondTheReserve) {
 }
 
 TEST_P(WorkersAt, BullMQEndsAJobDuringAPauseWithoutTakingTheNext) {
-  ASSERT_EQ(client().ask("RPUSH running x y"), "2");
+  ASSERT_EQ(client().packet(std::vector<std::string>(2, "BLMOVE jobs running RIGHT LEFT 1")).back(),
+            "\"c\"");
   const auto finish = [&](const std::string& job, const std::string& comment) {
     const auto script =
         "redis.call('LREM', 'running', 1, ARGV[1]) redis.call('SADD', ARGV[1], 1) " + comment + R"(
@@ -207,13 +215,13 @@ TEST_P(WorkersAt, BullMQEndsAJobDuringAPauseWithoutTakingTheNext) {
   };
   const std::string comment = "-- Try to get next job to avoid an extra roundtrip";
   use_up_reserve();
-  EXPECT_THAT(finish("x", ""), is_refused()) << "other scripts keep their arguments";
-  EXPECT_EQ(finish("x", comment), "0");
-  EXPECT_THAT(client().packet({"SCARD x", "LRANGE running 0 -1", "LLEN jobs"}),
-              ElementsAre("1", R"(["y"])", "3"));
+  EXPECT_THAT(finish("d", ""), is_refused()) << "other scripts keep their arguments";
+  EXPECT_EQ(finish("d", comment), "0");
+  EXPECT_THAT(client().packet({"SCARD d", "LRANGE running 0 -1", "LLEN jobs"}),
+              ElementsAre("1", R"(["c"])", "1"));
   make_room();
   cluster->run_for(1s);
-  EXPECT_EQ(finish("y", comment), "\"d\"");
+  EXPECT_EQ(finish("c", comment), "\"b\"");
 }
 
 INSTANTIATE_TEST_SUITE_P(Limits, WorkersAt, testing::Values("disk", "keys", "own", "shared"),
@@ -260,6 +268,14 @@ TEST_F(PlacedWorkers, ADueJobStaysScheduledBeyondTheSharedReserve) {
   }
   EXPECT_EQ(in(1).ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1") << "as in Redis";
   EXPECT_EQ(in(1).ask("ZCARD due"), "3");
+}
+
+TEST_F(PlacedWorkers, ARetryGetsTheReplyOfRedisWithoutAPop) {
+  ASSERT_EQ(in(1).ask("CONFIG SET maxmemory 10000"), "OK");
+  cluster->run_for(1s);
+  for (const auto at : nodes) {
+    EXPECT_THAT(call(at, {"LPUSH", "jobs", kCeleryRetry}, in(at).conn()), is_refused()) << at;
+  }
 }
 
 TEST_F(PlacedWorkers, PauseAndContinueAtEveryNode) {
