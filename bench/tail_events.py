@@ -22,7 +22,7 @@ from harness import BINARY, Connection, wait_for
 
 # About 25 MB of log, of the 64 MB that a leader keeps for its followers.
 MISSED_WRITES = 200_000
-# Enough for two checkpoints, and for Valkey to drop a replica, whose buffer may reach 256 MB.
+# Enough for Valkey to drop a replica, whose buffer may reach 256 MB.
 OVERFLOW_MB = 320
 CAUGHT_UP_LAG_SECONDS = 0.1
 TIMEOUT_SECONDS = 600
@@ -80,9 +80,12 @@ def write_backlog(system: Any, snapshot: bool) -> None:
             fill_resp(port, keys, "--redis")
         return
     megabyte = os.urandom(1 << 20)
-    with Connection(port) as connection:
-        for _ in range(OVERFLOW_MB):
+    with Connection(port, TIMEOUT_SECONDS) as connection:
+        for number in range(1, OVERFLOW_MB + 1):
             connection.ask("SET", "overflow", megabyte)
+            # A large partition would skip its checkpoints, and so keep the log.
+            if isinstance(system, Ours) and number % (OVERFLOW_MB // 2) == 0:
+                connection.ask("SAVE")
         connection.ask("DEL", "overflow")
 
 
