@@ -125,6 +125,12 @@ inline constexpr Corner kCommonCorners[] = {
      "once_percent=0 give_up_ms=8000 checkpoint_ms=50 log_keep_kb=1 slice_us=3 disk_mean_us=5000 "
      "delay_mean_us=2000 cut_ms=300 crash_ms=500 power_percent=100 fault_for_ms=400 "
      "faults_end_ms=5000"},
+    // The same with collections, cold values, backups and full disks.
+    {"crowded-snapshots",
+     "clients=8 operations=1500 keys=16 value_bytes=4000 think_us=10000 list_percent=20 "
+     "reader_percent=0 once_percent=0 give_up_ms=300 memory_budget=1 checkpoint_ms=30 "
+     "log_keep_kb=1 slice_us=3 disk_mean_us=2000 backup_ms=500 disk_full_ms=1000 cut_ms=200 "
+     "crash_ms=200 power_percent=50 fault_for_ms=150 faults_end_ms=4000"},
     // Partitions are rewritten in short slices under writes and deletions, and the power fails.
     {"rewrites",
      "clients=8 operations=2000 keys=16 value_bytes=1000 think_us=10000 exec_percent=20 "
@@ -133,6 +139,11 @@ inline constexpr Corner kCommonCorners[] = {
     {"rewritten-collections",
      "clients=8 operations=2000 keys=4 value_bytes=1000 think_us=10000 list_percent=40 "
      "reader_percent=0 once_percent=0 checkpoint_ms=30 slice_us=3 crash_ms=300 fault_for_ms=50"},
+    // One slot takes several slices.
+    {"rewritten-long-values",
+     "clients=8 operations=1000 keys=4 value_bytes=20000 think_us=10000 exec_percent=50 "
+     "read_percent=10 checkpoint_ms=30 slice_us=3 crash_ms=200 power_percent=50 fault_for_ms=50 "
+     "faults_end_ms=3000"},
     // Snapshots, backups and full disks interrupt them.
     {"abandoned-rewrites",
      "clients=16 operations=3000 keys=32 value_bytes=1000 think_us=10000 read_percent=10 "

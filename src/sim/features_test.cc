@@ -128,6 +128,20 @@ TEST(FeaturesTest, ARecoveryRepairsQuarantinedReplicas) {
   EXPECT_GT(run_seeds(16, "corner=damaged-recovery")["recoveries with a repair"], 0U);
 }
 
+TEST(FeaturesTest, RewritesAndSnapshotsAreInterruptedAtEachStage) {
+  for (const auto& [corner, count] : {std::pair("rewrites", "rewrites crashed before the switch"),
+                                      {"rewrites", "rewrites crashed at the switch"},
+                                      {"abandoned-rewrites", "rewrites abandoned"},
+                                      {"rewritten-collections", "rewrites"},
+                                      {"rewritten-long-values", "rewrites"},
+                                      {"crowded-rewrites", "rewrites abandoned"},
+                                      {"crowded-snapshots", "copies crashed before the switch"},
+                                      {"crowded-snapshots", "copies crashed at the switch"}}) {
+    EXPECT_GT(run_seeds(20, std::string("corner=") + corner, count)[count], 0U)
+        << corner << ": " << count;
+  }
+}
+
 TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
   auto counts =
       run_seeds(8,

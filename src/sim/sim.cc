@@ -149,6 +149,8 @@ void Run::tell(Outcome& outcome) {
   outcome.counts["series"] = cluster_.watch().series();
   outcome.counts["series discarded"] = cluster_.watch().discarded_series();
   outcome.counts["snapshots"] = cluster_.watch().snapshots();
+  const auto& generations = cluster_.watch().generations().counts();
+  outcome.counts.insert(generations.begin(), generations.end());
   outcome.counts["replicas deleted"] = cluster_.watch().deletions();
   outcome.counts["packets"] = cluster_.network().packets();
   outcome.counts["packets lost"] = cluster_.network().lost();

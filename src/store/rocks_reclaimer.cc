@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds kMaxReclaimDelay = std::chrono::minutes(2);
 constexpr std::chrono::milliseconds kReclaimPoll(100);
 // A range below this fraction of the minimum is not worth rewriting its neighbours.
 constexpr std::uint64_t kSmallRangeDivisor = 128;
-constexpr std::uint64_t kLeftoverDivisor = 16;
+constexpr std::uint64_t kLeftoverDivisor = 8;
 
 // The first key behind the row's generation. A partition's shorter keys stand for themselves.
 Bytes after_generation_of(const Bytes& key) {

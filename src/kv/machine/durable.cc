@@ -180,12 +180,15 @@ void Machine::State::leave_generation(Generation next) {
   dropped = dropped.value_or(store::DropGeneration{partition, generation});
   generation = next;
   nodes.all_dirty();
-  once_clients.all_dirty();
-  scripts.all_dirty();
+  if (!KVORUM_MUTANT(kGenerationWithoutScripts)) {
+    once_clients.all_dirty();
+    scripts.all_dirty();
+  }
 }
 
 void Machine::begin_rewrite() { state_->rewriter.emplace(state_->table); }
 Rewriter* Machine::rewriter() { return state_->rewriter ? &*state_->rewriter : nullptr; }
+bool Machine::is_rewriting() const { return state_->rewriter.has_value(); }
 void Machine::cancel_rewrite() { state_->rewriter.reset(); }
 
 void Machine::finish_rewrite(Generation copy) {
@@ -194,7 +197,9 @@ void Machine::finish_rewrite(Generation copy) {
   s.rewriter.reset();
   s.leave_generation(copy);
   s.dropped->replaced_by = copy;
-  s.table.deletions().all_dirty();
+  if (!KVORUM_MUTANT(kRewriteWithoutDeletions)) {
+    s.table.deletions().all_dirty();
+  }
   if (!KVORUM_MUTANT(kRewriteWithoutFeed)) {
     s.stored_feed.reset();
   }

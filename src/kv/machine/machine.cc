@@ -316,7 +316,9 @@ void Machine::State::flush(const Command& command, Version version) {
   if (checkpoint) {
     checkpoint->encoder.encode(INT64_MAX);
   }
-  rewriter.reset();
+  if (!KVORUM_MUTANT(kRewriteAfterFlush)) {
+    rewriter.reset();
+  }
   const FeedRestart feed(table);
   garbage.push_back(table.drop(!legacy::flushes_absent_keys(command)));
   feed.start_in(table, version, log_time);

@@ -234,6 +234,7 @@ class Machine {
   // A rewrite copies the keys to another generation (kv/storage/rewriter.h). FLUSHDB ends it.
   void begin_rewrite();
   Rewriter* rewriter();  // null: none is in progress
+  bool is_rewriting() const;
   // After Rewriter::copy(): the next checkpoint completes that generation, and drops the old one.
   void finish_rewrite(Generation copy);
   void cancel_rewrite();

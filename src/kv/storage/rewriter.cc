@@ -13,8 +13,9 @@ namespace kvorum::kv {
 namespace {
 
 constexpr std::int64_t kCopyRecordNs = 200;
-// A slot with long values takes several slices of this size.
-constexpr std::size_t kMaxCopiedBytes = std::size_t{1} << 20;
+// A slot with long values takes several slices, whose size follows their time.
+constexpr std::int64_t kCopiedBytesPerNs = 8;
+constexpr std::int64_t kMaxCopiedBytes = std::int64_t{1} << 20;
 constexpr std::size_t kCopiedBuckets = 256;  // whose cache misses overlap
 constexpr std::ptrdiff_t kCopiedRowsAhead = 8;
 
@@ -47,8 +48,10 @@ void Rewriter::charge(std::size_t bytes) {
 
 bool Rewriter::copy(std::int64_t budget_ns, store::RowChanges& out) {
   CHECK_EQ(table_.cold(), 0U);
-  for (spent_ns_ = 0;
-       slot_ < kSlotCount && spent_ns_ <= budget_ns && out.bytes() < kMaxCopiedBytes;) {
+  max_bytes_ =
+      static_cast<std::size_t>(kCopiedBytesPerNs * std::clamp(budget_ns, kCopyRecordNs,
+                                                              kMaxCopiedBytes / kCopiedBytesPerNs));
+  for (spent_ns_ = 0; slot_ < kSlotCount && spent_ns_ <= budget_ns && out.bytes() < max_bytes_;) {
     if (!chunks_.empty()) {
       copy_chunk(out);
     } else if (!collections_.empty()) {
@@ -121,7 +124,7 @@ void Rewriter::copy_slot(store::RowChanges& out) {
     }
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the table is not const
     copy_row(const_cast<Row&>(**next), slot_key, out);
-    if (out.bytes() >= kMaxCopiedBytes) {
+    if (out.bytes() >= max_bytes_) {
       last_key_ = (*next)->key();
       for (const auto* const row : std::span(next + 1, rows_.end())) {
         charge(row->key().size());

@@ -67,6 +67,7 @@ class Rewriter {
   std::uint64_t digest_ = 0;      // of the copied keys, with their changes since
   bool has_damaged_chunk_ = false;
   std::int64_t spent_ns_ = 0;
+  std::size_t max_bytes_ = 0;  // of this slice
 };
 
 }  // namespace kvorum::kv

@@ -59,7 +59,7 @@ int Pacer::slowdown(NodeId receiver) const {
 
 int Pacer::own_slowdown(Instant now) {
   sample_until_ = now + kReceiverIdleTimeout;
-  return slowdown(kBackup);
+  return std::min(slowdown(kBackup), kMaxOwnSlowdown);
 }
 
 int Pacer::worst_slowdown() const {
@@ -87,9 +87,8 @@ std::size_t Pacer::chunk_bytes(NodeId receiver, std::size_t limit) const {
 }
 
 void Pacer::on_chunk(NodeId receiver, std::size_t bytes, Instant now) {
-  const Duration pause = (receiver == kLoad ? kPause / 2 : kPause) *
-                         static_cast<std::int64_t>(bytes) /
-                         static_cast<std::int64_t>(kSmallChunkBytes);
+  const Duration pause =
+      kPause * static_cast<std::int64_t>(bytes) / static_cast<std::int64_t>(kSmallChunkBytes);
   auto& state = receivers_[receiver];
   state.ready_at = now + std::min(pause, kLongestTransferPause) * slowdown(receiver);
   sample_until_ = now + kReceiverIdleTimeout;

@@ -1,7 +1,6 @@
-// Limits the rate of bulk transfers while the node serves clients: snapshots and their loading,
-// catch-up from the log, repair, backups and rewrites. A node without load transfers large chunks
-// without pauses. Transfers slow down further while the event loop of this node or of their
-// receiver is late.
+// Limits the rate of bulk transfers while the node serves clients: snapshots, catch-up from the
+// log, repair, backups and rewrites. A node without load transfers large chunks without pauses.
+// Transfers slow down further while the event loop of this node or of their receiver is late.
 #pragma once
 
 #include <algorithm>
@@ -21,9 +20,7 @@ namespace kvorum::node {
 class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
-  // The receivers within this node: its disk, and its memory.
-  static constexpr NodeId kRewrite{UINT32_MAX - 1};
-  static constexpr NodeId kLoad{UINT32_MAX};  // pauses half as long, because it locks a partition
+  static constexpr NodeId kRewrite{UINT32_MAX};
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
   static constexpr Duration kPause = 2ms;  // for each kSmallChunkBytes
   static constexpr std::size_t kCatchUpFactor = 4;
@@ -33,6 +30,7 @@ class Pacer final : public raft::CatchUpPace {
   // itself, so a loop counts as late only if that lasts for more than half of an interval.
   static constexpr Duration kLateDelay = std::chrono::microseconds(500);
   static constexpr int kMaxSlowdown = 16;
+  static constexpr int kMaxOwnSlowdown = 4;  // requests may be waiting for that work
 
   void on_request() { ++events_; }
   // A request that belongs to a transfer is not load.
@@ -48,7 +46,7 @@ class Pacer final : public raft::CatchUpPace {
   // Whether this node was busy and late in the last interval. Asking keeps the measurement going.
   bool is_late(Instant now);
   void set_peer_late(NodeId peer, bool is_late);
-  // The factor on the pauses of this node's own work. Asking keeps the measurement going.
+  // The factor on the pauses of checkpoints and loads. Asking keeps the measurement going.
   int own_slowdown(Instant now);
   // The factor on the pauses of the receiver that is slowed down most.
   int worst_slowdown() const;

@@ -27,6 +27,7 @@ bool Watch::on_disk(const store::Store& store, PartitionId id, Index index, Term
 }
 
 void Watch::started(const Server& server, Instant now) {
+  generations_.on_start(server);
   node::Tombstones tombstones;
   CHECK(tombstones.open(server.store()).has_value(), "the node has just read them");
   for (const auto id : partitions_) {
@@ -67,8 +68,14 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
     if (const auto* write = std::get_if<node::WriteJob>(&job)) {
       for (const auto& operation : write->batch.operations) {
         follow(server, operation);
+        generations_.on_write(server, operation);
       }
     }
+  }
+  if (const auto id = generations_.check(server); id && id != corrupted_) {
+    fail_("a stored state is whole",
+          fmt::format("the records of partition {} on node {} do not match their digest",
+                      id->value(), server.id().value()));
   }
   server.node().check_schedule();
   for (const auto& message : out.messages) {

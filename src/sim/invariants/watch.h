@@ -15,6 +15,7 @@
 #include "node/node.h"
 #include "raft/raft.h"
 #include "sim/engine/server.h"
+#include "sim/invariants/generations.h"
 
 namespace kvorum::sim {
 
@@ -67,6 +68,7 @@ class Watch {
   std::uint64_t committed() const { return committed_; }
   std::uint64_t committed_by_offer() const { return committed_by_offer_; }
   std::uint64_t snapshots() const { return snapshots_; }
+  const Generations& generations() const { return generations_; }
   std::uint64_t deletions() const { return deletions_; }  // of replicas
   // Committed series: the complete ones, and those that another entry has interrupted.
   std::uint64_t series() const { return series_; }
@@ -164,6 +166,7 @@ class Watch {
   std::map<PartitionId, Group> groups_;
   std::map<std::pair<NodeId, PartitionId>, Log> logs_;
   std::optional<PartitionId> corrupted_;
+  Generations generations_;
   NodeId first_alarm_;
   std::uint64_t deletions_ = 0;
   std::uint64_t elections_ = 0;

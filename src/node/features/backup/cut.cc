@@ -52,6 +52,9 @@ void BackupCut::drain(Output& out) {
 void BackupCut::advance(Output& out) {
   if (!outcome_ && marker_.id == 0 && deps_.runtime.now().mono >= retry_at_) {
     if (should_wait_for_checkpoints()) {
+      for (const auto& [id, partition] : deps_.partitions) {
+        partition->hurry_running_checkpoint();
+      }
       retry_at_ = deps_.runtime.now().mono + kCheckpointPoll;
     } else {
       begin_attempt();

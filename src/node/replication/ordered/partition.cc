@@ -124,6 +124,12 @@ void Partition::request_checkpoint() {
   wake();
 }
 
+void Partition::hurry_running_checkpoint() {
+  if (auto* const writer = checkpointer_.writer()) {
+    writer->hurry();
+  }
+}
+
 void Partition::log_marker(const BackupMarker& marker) {
   marker_ = marker;
   wake();
@@ -571,11 +577,10 @@ void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
   if (integrity_.drain(raft(), *state_.machine, out, batch, now.mono)) {
     checkpointer_.hurry(now.mono);
   }
-  auto* const writer = checkpointer_.writer();
-  if (writer != nullptr && integrity_.quarantined()) {
-    writer->hurry();
+  if (integrity_.quarantined()) {
+    hurry_running_checkpoint();
   }
-  if (integrity_.repair(*state_.machine, writer != nullptr, applier_.backlog(), out, batch,
+  if (integrity_.repair(*state_.machine, checkpointer_.has_writer(), applier_.backlog(), out, batch,
                         now.mono)) {
     log_.add_repair();
   }

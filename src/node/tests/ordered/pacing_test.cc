@@ -95,9 +95,7 @@ TEST(Pacing, ARewriteOnABusyNodePausesUnlessTheLogGrowsFast) {
     options.checkpoint_interval = 1s;
   });
   TestClient client(cluster, cluster.wait_leader(), "main");
-  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): it is only looked at
-  auto& machine = const_cast<kv::Machine&>(*cluster.node(1).node->machine(kMain));
-  const auto is_rewriting = [&machine] { return machine.rewriter() != nullptr; };
+  const auto is_rewriting = [&] { return cluster.node(1).node->machine(kMain)->is_rewriting(); };
   fill_at_once(client);
   EXPECT_GT(time_under_load(cluster, client, "PING", is_rewriting), kPacedTime * 3 / 4);
   cluster.run_for(100ms);

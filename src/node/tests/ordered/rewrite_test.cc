@@ -129,6 +129,15 @@ TEST_F(Rewrites, ABackupDoesNotWaitForOne) {
   expect_all_stored();
 }
 
+TEST_F(Rewrites, AQuarantineAbandonsOne) {
+  begin_rewrite();
+  node().ingests_held = true;
+  ASSERT_EQ(cluster_.ask(id_, "KV.FAULT CORRUPT 1 key7"), "OK");
+  ASSERT_TRUE(
+      cluster_.run_until([&] { return node().notes.find("it is quarantined") != Bytes::npos; }));
+  EXPECT_TRUE(cluster_.run_until([&] { return records(copy_) == 0; }, 10ms));
+}
+
 TEST_F(Rewrites, ARepairWaitsForTheCheckpointAfterAnAbandonedOne) {
   const auto has_logged = [this](ByteView text) { return node().notes.find(text) != Bytes::npos; };
   begin_rewrite();

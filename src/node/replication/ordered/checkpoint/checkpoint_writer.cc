@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/mutant.h"
 #include "base/work_containers.h"
 #include "model/cluster/meta.h"
 #include "node/base/options.h"
@@ -16,7 +17,6 @@ namespace {
 // In each period, encoding gets this part of a work slice: by default, about 250 short records.
 constexpr Duration kEncodingPeriod = std::chrono::microseconds(600);
 constexpr std::int64_t kEncodingSlicePart = 32;
-constexpr int kMaxEncodingSlowdown = 4;  // while the event loop is late
 // The first slice, so that a small checkpoint needs no other, and those of an urgent one.
 constexpr std::int64_t kLongSliceFactor = 4;
 // An urgent one also encodes about twice as much as was changed since its last slice.
@@ -38,7 +38,7 @@ void include_earlier(store::Batch earlier, store::Batch& later) {
     if (drops(earlier)) {  // so the disk never had it
       auto drop = std::get<store::DropGeneration>(earlier.operations.front());
       // But it has the copy of a rewrite.
-      if (drop.replaced_by) {
+      if (drop.replaced_by && !KVORUM_MUTANT(kRefusedCopyStays)) {
         drop.replaced_by = std::get<store::DropGeneration>(operations.front()).last().next();
       }
       operations.front() = drop;
@@ -116,8 +116,7 @@ void CheckpointWriter::encode_slice(Instant now) {
         kLongSliceFactor * budget_ns + kNsPerChangedByte * static_cast<std::int64_t>(changed);
   }
   encode(state_.id == kMetaPartition ? INT64_MAX : budget_ns);
-  const auto slowdown = std::min(runtime_.pacer().own_slowdown(now), kMaxEncodingSlowdown);
-  const auto period = kEncodingPeriod * (urgent_ ? 1 : slowdown);
+  const auto period = kEncodingPeriod * (urgent_ ? 1 : runtime_.pacer().own_slowdown(now));
   timer_.set(step_ == Step::kEncoding ? now + period : Instant::max());
 }
 

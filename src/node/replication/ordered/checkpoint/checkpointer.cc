@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "kv/storage/table.h"
 #include "model/cluster/meta.h"
 
@@ -91,11 +92,18 @@ bool Checkpointer::has_much_to_write() const {
 }
 
 void Checkpointer::allow_rewrites(bool on) {
-  allows_rewrites_ =
-      on && state_.id != kMetaPartition && newest() >= checkpoint_wanted_ && !needs_checkpoint_;
-  if (rewrite_.is_active() &&
-      (!allows_rewrites_ || !policy_.has_room() || policy_.has_skipped_too_much(200))) {
+  const bool is_awaited = newest() < checkpoint_wanted_ || needs_checkpoint_;
+  allows_rewrites_ = on && state_.id != kMetaPartition && !is_awaited;
+  if (!rewrite_.is_active()) {
+    return;
+  }
+  const bool lacks_room = !policy_.has_room() || policy_.has_skipped_too_much(200);
+  if ((!on && !KVORUM_MUTANT(kRewriteWhileReplaced)) ||
+      (is_awaited && !KVORUM_MUTANT(kRewriteWhileAwaited)) ||
+      (lacks_room && !KVORUM_MUTANT(kRewriteWithoutRoom))) {
     rewrite_.abandon();
+  } else if (policy_.has_skipped_too_much(125)) {
+    rewrite_.hurry();
   }
 }
 
@@ -145,7 +153,8 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
       writing_.total() >= memory_.plan().writing_bytes && !(is_required && policy_.has_room());
   if (writer_) {
     const bool delays_others =
-        is_crowded && replay_.total() - replay_.bytes() >= memory_.plan().checkpoint_bytes;
+        is_crowded && (!policy_.has_room() ||
+                       replay_.total() - replay_.bytes() >= memory_.plan().checkpoint_bytes);
     // No value is evicted until it is written.
     if (is_large || is_required || delays_others || now.mono - began_at_ >= kHurryAfter ||
         memory_.available_to(state_.id) == 0) {

@@ -36,6 +36,7 @@ void Rewrite::begin(Instant now) {
   state_.machine->begin_rewrite();
   copy_ = generation_of_rewrite(state_.machine->generation());
   step_ = Step::kCopying;
+  is_urgent_ = false;
   turn_.set(1);
   next_slice_ = now;
   timer_.set(now);
@@ -60,7 +61,8 @@ bool Rewrite::is_slice_due(Instant now) {
   if (step_ != Step::kCopying || unwritten_slices_ >= kMaxUnwrittenSlices || slice_.count() > 0) {
     return step_ == Step::kAbandoned;
   }
-  const auto due_at = std::max(next_slice_, runtime_.pacer().ready_at(Pacer::kRewrite));
+  const auto due_at =
+      is_urgent_ ? next_slice_ : std::max(next_slice_, runtime_.pacer().ready_at(Pacer::kRewrite));
   if (now < due_at) {
     timer_.set(due_at);
   }
@@ -77,8 +79,9 @@ void Rewrite::run_slice(Instant now) {
   next_slice_ = now + kRewritePeriod;
   timer_.set(next_slice_);
   auto& pacer = runtime_.pacer();
-  const auto parts = std::clamp<std::size_t>(
-      pacer.credit(Pacer::kRewrite) / Pacer::kSmallChunkBytes, 1, kMaxRewriteParts);
+  const auto owed_parts = pacer.credit(Pacer::kRewrite) / Pacer::kSmallChunkBytes;
+  const auto parts =
+      is_urgent_ ? kMaxRewriteParts : std::clamp<std::size_t>(owed_parts, 1, kMaxRewriteParts);
   const auto part_ns = runtime_.options().work_slice.count() / kRewriteSlicePart;
   store::RowChanges slice;
   const bool is_done = rewriter->copy(part_ns * static_cast<std::int64_t>(parts), slice);

@@ -35,6 +35,9 @@ class Rewrite {
   // The state machine is another one now.
   void on_state_replaced();
 
+  // Until it ends, it ignores the Pacer.
+  void hurry() { is_urgent_ = true; }
+
   // If the Pacer delays it, the timer follows.
   bool is_slice_due(Instant now);
   // On a fiber it may be suspended; the state must not change meanwhile.
@@ -59,6 +62,7 @@ class Rewrite {
   Timer timer_;
   Instant next_slice_;  // at the earliest
   Step step_ = Step::kIdle;
+  bool is_urgent_ = false;
   Generation copy_;
   bool has_staged_ = false;  // the disk has records of that generation
   store::RowChanges slice_;  // that waits for drain()

@@ -40,7 +40,8 @@ bool RewritePolicy::can_rewrite() {
   const auto bytes = machine.table().logical_bytes();
   // The switch writes all changed chunks, so a rewrite saves nothing on them.
   if (has_attempted_ || bytes < runtime_.options().rewrite_bytes ||
-      bytes > kRewriteGain * kMaxSkippedBytes || machine.cold() > 0 ||
+      bytes > kRewriteGain * kMaxSkippedBytes ||
+      (machine.cold() > 0 && !KVORUM_MUTANT(kRewriteOfColdValues)) ||
       machine.stored_generation() != machine.generation() ||
       2 * machine.dirty_chunk_bytes() > machine.dirty_bytes() || !has_room() ||
       !disk_.can_spare(2 * memory_.used())) {

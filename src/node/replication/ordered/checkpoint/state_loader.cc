@@ -13,7 +13,8 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kLoadSliceBytes = std::size_t{64} << 10;
-constexpr std::size_t kFreeSliceBytes = std::size_t{16} << 10;  // take as long to load
+constexpr Duration kLoadPause = 2ms;
+constexpr Duration kFreePause = std::chrono::microseconds(500);
 constexpr std::size_t kMaxWaitingEntryBytes = std::size_t{64} << 20;
 
 }  // namespace
@@ -42,27 +43,33 @@ void StateLoader::on_read(CursorDone done) {
   }
 }
 
-bool StateLoader::accepts_entries() const {
-  return waiting_bytes_ < std::min(memory_.plan().replay_bytes, kMaxWaitingEntryBytes);
+std::size_t StateLoader::max_waiting_bytes() const {
+  return std::min(memory_.plan().replay_bytes, kMaxWaitingEntryBytes);
+}
+
+// Entries that the replica refuses could hold up the partition's writes.
+void StateLoader::pause_for(Duration usual) {
+  auto& pacer = runtime_.pacer();
+  const auto now = runtime_.now().mono;
+  if (pacer.is_busy() && state_.id != kMetaPartition && 2 * waiting_bytes_ < max_waiting_bytes()) {
+    pause_.set(now + usual * pacer.own_slowdown(now));
+  }
 }
 
 void StateLoader::advance(Output& out) {
-  auto& pacer = runtime_.pacer();
-  const auto now = runtime_.now().mono;
-  const auto ready_at = state_.id == kMetaPartition ? now : pacer.ready_at(Pacer::kLoad);
-  pause_.set(now < ready_at ? ready_at : Instant::max());
-  if (pause_.is_set()) {
+  if (pause_.is_set() && !pause_.is_due(runtime_.now().mono)) {
     return;
   }
-  if (is_freeing_ || !records_.empty()) {
-    pacer.on_chunk(Pacer::kLoad, is_freeing_ ? kFreeSliceBytes : records_.size(), now);
-  }
+  pause_.cancel();
   is_freeing_ = is_freeing_ && state_.machine->free_some();
   if (is_freeing_) {
-    return;
+    return pause_for(kFreePause);
   }
   CHECK(state_.id == kMetaPartition || state_.machine->table().size() == 0,
         "partition {} would have two key tables", state_.id.value());
+  if (!records_.empty()) {
+    pause_for(kLoadPause);
+  }
   bool is_intact = load_records();
   if (arrived_) {
     read_on(*std::exchange(arrived_, std::nullopt), out);

@@ -1,4 +1,5 @@
-// Loads the checkpoint that a snapshot or a repair has stored, in slices at the Pacer's rate.
+// Loads the checkpoint that a snapshot or a repair has stored, in slices. A busy node pauses
+// between them.
 //
 // It first frees the keys of the old state, so a node never holds two key tables of a partition.
 // The caller keeps that state locked meanwhile. Group 0 is small and never locked, so it keeps its
@@ -37,7 +38,7 @@ class StateLoader {
 
   // Committed entries wait in memory until the load has ended.
   void on_committed(const Entry& entry) { waiting_bytes_ += entry.byte_size(); }
-  bool accepts_entries() const;
+  bool accepts_entries() const { return waiting_bytes_ < max_waiting_bytes(); }
   const kv::Machine& machine() const { return *machine_; }
   std::size_t memory_bytes() const { return machine_->memory_bytes() + waiting_bytes_; }
   // The freed keys keep their share of the limit.
@@ -48,6 +49,8 @@ class StateLoader {
  private:
   void read_on(CursorDone done, Output& out);
   bool load_records();
+  std::size_t max_waiting_bytes() const;
+  void pause_for(Duration usual);
 
   Runtime& runtime_;
   const MemoryBudget& memory_;
