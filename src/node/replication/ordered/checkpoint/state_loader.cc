@@ -13,8 +13,8 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kLoadSliceBytes = std::size_t{64} << 10;
-constexpr Duration kLoadPause = 2ms;
-constexpr Duration kFreePause = std::chrono::microseconds(500);
+constexpr Duration kPauseAfterLoading = 2ms;
+constexpr Duration kPauseAfterFreeing = std::chrono::microseconds(500);
 constexpr std::size_t kMaxWaitingEntryBytes = std::size_t{64} << 20;
 
 }  // namespace
@@ -63,12 +63,12 @@ void StateLoader::advance(Output& out) {
   pause_.cancel();
   is_freeing_ = is_freeing_ && state_.machine->free_some();
   if (is_freeing_) {
-    return pause_for(kFreePause);
+    return pause_for(kPauseAfterFreeing);
   }
   CHECK(state_.id == kMetaPartition || state_.machine->table().size() == 0,
         "partition {} would have two key tables", state_.id.value());
   if (!records_.empty()) {
-    pause_for(kLoadPause);
+    pause_for(kPauseAfterLoading);
   }
   bool is_intact = load_records();
   if (arrived_) {
