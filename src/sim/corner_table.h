@@ -127,10 +127,11 @@ inline constexpr Corner kCommonCorners[] = {
      "faults_end_ms=5000"},
     // The same with collections, cold values, backups and full disks.
     {"crowded-snapshots",
-     "clients=8 operations=1500 keys=16 value_bytes=4000 think_us=10000 list_percent=20 "
-     "reader_percent=0 once_percent=0 give_up_ms=300 memory_budget=1 checkpoint_ms=30 "
-     "log_keep_kb=1 slice_us=3 disk_mean_us=2000 backup_ms=500 disk_full_ms=1000 cut_ms=200 "
-     "crash_ms=200 power_percent=50 fault_for_ms=150 faults_end_ms=4000"},
+     "nodes=5 clients=8 operations=800 keys=32 value_bytes=30000 think_us=10000 list_percent=10 "
+     "reader_percent=0 once_percent=0 give_up_ms=100 memory_budget=1 checkpoint_ms=30 "
+     "log_keep_kb=1 slice_us=3 delay_mean_us=8000 disk_mean_us=8000 backup_ms=500 "
+     "disk_full_ms=2000 cut_ms=300 crash_ms=100 power_percent=50 fault_for_ms=80 "
+     "faults_end_ms=4000"},
     // Partitions are rewritten in short slices under writes and deletions, and the power fails.
     {"rewrites",
      "clients=8 operations=2000 keys=16 value_bytes=1000 think_us=10000 exec_percent=20 "
@@ -155,8 +156,9 @@ inline constexpr Corner kCommonCorners[] = {
      "faults_end_ms=4000"},
     // The data outgrows half of the memory budget meanwhile, and then all of it.
     {"crowded-rewrites",
-     "clients=8 operations=1500 keys=64 value_bytes=4000 think_us=10000 memory_budget=200kb "
-     "checkpoint_ms=20 slice_us=3 crash_ms=500 fault_for_ms=50 faults_end_ms=3000"},
+     "clients=8 operations=1200 keys=600 value_bytes=20000 think_us=10000 read_percent=10 "
+     "memory_budget=8mb checkpoint_ms=50 slice_us=3 crash_ms=500 fault_for_ms=50 "
+     "faults_end_ms=3000"},
     // Quarantines and repairs interrupt them.
     {"repaired-rewrites",
      "placed=2 nodes=4 member_ms=60000 partitions=1 corrupt_ms=300 checkpoint_ms=20 crash_ms=300 "

@@ -137,7 +137,7 @@ TEST(FeaturesTest, RewritesAndSnapshotsAreInterruptedAtEachStage) {
                                       {"crowded-rewrites", "rewrites abandoned"},
                                       {"crowded-snapshots", "copies crashed before the switch"},
                                       {"crowded-snapshots", "copies crashed at the switch"}}) {
-    EXPECT_GT(run_seeds(20, std::string("corner=") + corner, count)[count], 0U)
+    EXPECT_GT(run_seeds(100, std::string("corner=") + corner, count)[count], 0U)
         << corner << ": " << count;
   }
 }

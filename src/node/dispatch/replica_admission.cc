@@ -1,5 +1,6 @@
 #include "node/dispatch/replica_admission.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -16,8 +17,10 @@ namespace {
 // Whether a small transaction uses only short values. It looks up no key, so the partition may be
 // locked.
 bool stays_short(const Command& transaction, const kv::Table& table, const PendingGrowth& pending) {
-  const auto most = (transaction.args[1].size() + kv::Table::kShortValueBytes) *
-                    static_cast<std::size_t>(transaction.number) * kv::kWorkElementBytes;
+  const auto bytes = transaction.args[1].size() + kv::Table::kShortValueBytes;
+  // A command may repeat the name of a value.
+  const auto most =
+      bytes * std::max(bytes, static_cast<std::size_t>(transaction.number) * kv::kWorkElementBytes);
   return most >> 10 < transaction.memory_limit_kb && pending.bytes_for(transaction) == 0 &&
          each_command(transaction, [&table](const Command& one) {
            using enum cmd::Memory;
@@ -40,7 +43,9 @@ void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
   const auto& table = target.machine().table();
   const auto& growth = target.reply_turns().growth();
   const auto is_large = [&](const Command& write) {
-    if (!is_transaction(write.op) || (target.is_locked() && stays_short(write, table, growth))) {
+    // During a load, the table is empty.
+    if (!is_transaction(write.op) ||
+        (target.is_locked() && target.loader() == nullptr && stays_short(write, table, growth))) {
       return false;
     }
     return may_fail_in_part(write, target.is_locked() ? nullptr : &table, growth);

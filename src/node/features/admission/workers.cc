@@ -44,9 +44,10 @@ bool stores_retry(const CommandSpec& spec, Args args) {
   return (kv::is_push(spec) || spec.name == "zadd") && kv::is_retried_job(args.back());
 }
 
-bool has_local_key(Partitions& partitions, const Keyspace& keyspace, ByteView key) {
+bool is_known_absent(Partitions& partitions, const Keyspace& keyspace, ByteView key) {
   const auto* const replica = partitions.find(keyspace.partition_of(slot_of(key)));
-  return replica != nullptr && replica->machine().seems_to_have(key);
+  return replica != nullptr && replica->loader() == nullptr &&
+         !replica->machine().seems_to_have(key);
 }
 
 }  // namespace
@@ -148,10 +149,10 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
     percent = shape.is_retry || (session.holds_job && shape.may_store_job)
                   ? kWholeReserve
                   : allowance(*keyspace, shape.writer(), pool);
-    // A repeated declaration adds nothing. It cannot wait like a retry, as producers send it too.
+    // A declaration is usually a repeat. It cannot wait like a retry, as producers send it too.
     if (!shape.declared.empty()) {
       percent =
-          (has_local_key(deps_.partitions, *keyspace, shape.declared) ? 2 : 1) * kWholeReserve;
+          (is_known_absent(deps_.partitions, *keyspace, shape.declared) ? 1 : 2) * kWholeReserve;
     }
   }
   // A worker registers itself, and moves due jobs, before its first pop. Other programs write in
@@ -179,7 +180,8 @@ RequestPtr Workers::admit_retry(const Session& session, const CommandSpec& spec,
     const auto partition = keyspace->partition_of(slot_of(key));
     return !has_room_in_reserves(partition, bytes) ||
            (deps_.keys.refusal_at(partition, kWholeReserve) &&
-            !has_local_key(deps_.partitions, *keyspace, key));
+            (deps_.partitions.find(partition) == nullptr ||
+             is_known_absent(deps_.partitions, *keyspace, key)));
   };
   auto gate = must_wait() ? retries_.hold(args, {}, must_wait) : nullptr;
   if (gate != nullptr) {
