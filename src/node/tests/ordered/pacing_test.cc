@@ -62,13 +62,14 @@ TEST(Pacing, AFollowerCatchesUpWithOneSnapshotInSmallChunks) {
 }
 
 // Returns how long the condition holds from its next start, while each millisecond has one request.
-Duration time_under_load(TestCluster& cluster, TestClient& client, const std::string& request,
+Duration time_under_load(TestCluster& cluster, std::uint32_t node, const std::string& request,
                          const std::function<bool()>& is_active) {
+  const auto conn = cluster.connect(node);
   auto sent_at = cluster.now().mono;
   const auto run_until = [&](bool wanted) {
     EXPECT_TRUE(cluster.run_until([&] {
       for (; sent_at < cluster.now().mono; sent_at += 1ms) {
-        client.send(request);
+        cluster.send(node, conn, words(request));
       }
       return is_active() == wanted;
     }));
@@ -97,11 +98,10 @@ TEST(Pacing, ARewriteOnABusyNodePausesUnlessTheLogGrowsFast) {
   TestClient client(cluster, cluster.wait_leader(), "main");
   const auto is_rewriting = [&] { return cluster.node(1).node->machine(kMain)->is_rewriting(); };
   fill_at_once(client);
-  EXPECT_GT(time_under_load(cluster, client, "PING", is_rewriting), kPacedTime * 3 / 4);
+  EXPECT_GT(time_under_load(cluster, 1, "PING", is_rewriting), kPacedTime * 3 / 4);
   cluster.run_for(100ms);
-  TestClient writer(cluster, 1, "main");
-  fill_at_once(writer);
-  EXPECT_LT(time_under_load(cluster, writer, "SET k " + Bytes(20'000, 'v'), is_rewriting),
+  fill_at_once(client);
+  EXPECT_LT(time_under_load(cluster, 1, "SET k " + Bytes(20'000, 'v'), is_rewriting),
             kPacedTime / 2);
 }
 
@@ -113,19 +113,22 @@ TEST(Pacing, ABusyNodeLoadsASnapshotWithPauses) {
   const auto leader = cluster.wait_leader();
   const auto follower = leader % 3 + 1;
   TestClient writer(cluster, leader, "main");
-  cluster.crash(follower);
+  cluster.isolate(follower);
   fill_at_once(writer);
   for (int i = 0; i < 3; ++i) {  // until the log is truncated
     cluster.run_for(1s);
     fill(writer, 1);
   }
-  cluster.start(follower);
+  const auto busy_at = cluster.now().mono + 300ms;
+  const auto is_idle = [&] { return cluster.now().mono < busy_at; };
+  time_under_load(cluster, follower, "PING", is_idle);
+  cluster.heal();
   const auto& node = cluster.node(follower);
   const auto is_loading = [&node] {
     return has_logged(node, "partition 1: installed a snapshot") &&
            node.node->machine(kMain)->size() < kPacedKeys;
   };
-  EXPECT_GT(time_under_load(cluster, writer, "SET k v", is_loading), kPacedTime / 4);
+  EXPECT_GT(time_under_load(cluster, follower, "PING", is_loading), kPacedTime / 4);
 }
 
 TEST(Pacing, TheScanOfABusyNodeFindsDamage) {

@@ -12,6 +12,7 @@ namespace {
 constexpr PartitionId kData{1};
 constexpr std::uint64_t kBlock = std::uint64_t{1} << 32;
 constexpr int kKeys = 200;
+constexpr int kManyKeys = 4000;  // even an urgent rewrite of these takes a while
 constexpr Duration kInterval = 2s;
 
 static_assert(next_rewrite_step({100, 60, 100, true}) == RewriteStep::kWait);
@@ -58,10 +59,10 @@ class Rewrites : public testing::Test {
     return count;
   }
   // Returns once the follower has copied a part of its keys.
-  void begin_rewrite() {
+  void begin_rewrite(int keys = kKeys) {
     old_ = machine().generation();
     copy_ = Generation((old_.value() / kBlock + 2) * kBlock);
-    fill('a');
+    fill('a', 0, keys);
     ASSERT_TRUE(cluster_.run_until([&] { return records(copy_) >= kKeys / 10; }));
     ASSERT_EQ(machine().generation(), old_);
   }
@@ -130,7 +131,7 @@ TEST_F(Rewrites, ABackupDoesNotWaitForOne) {
 }
 
 TEST_F(Rewrites, AQuarantineAbandonsOne) {
-  begin_rewrite();
+  begin_rewrite(kManyKeys);
   node().ingests_held = true;
   ASSERT_EQ(cluster_.ask(id_, "KV.FAULT CORRUPT 1 key7"), "OK");
   ASSERT_TRUE(
@@ -140,7 +141,7 @@ TEST_F(Rewrites, AQuarantineAbandonsOne) {
 
 TEST_F(Rewrites, ARepairWaitsForTheCheckpointAfterAnAbandonedOne) {
   const auto has_logged = [this](ByteView text) { return node().notes.find(text) != Bytes::npos; };
-  begin_rewrite();
+  begin_rewrite(kManyKeys);
   node().ingests_held = true;
   ASSERT_EQ(cluster_.ask(id_, "KV.FAULT CORRUPT 1 key7"), "OK");
   ASSERT_TRUE(cluster_.run_until([&] { return has_logged("it is quarantined"); }));
@@ -154,6 +155,7 @@ TEST_F(Rewrites, AFlushAbandonsOne) {
   begin_rewrite();
   write("FLUSHDB");
   expect_abandoned();
+  EXPECT_EQ(node().notes.find("does not match its digest"), Bytes::npos);
   expect_all_stored();
 }
 
@@ -223,7 +225,7 @@ class CrowdedRewrites : public Rewrites {
 };
 
 TEST_F(CrowdedRewrites, OneIsAbandonedBeforeValuesTurnCold) {
-  begin_rewrite();
+  begin_rewrite(kManyKeys);
   fill('b', kKeys, kKeys + 30, 300'000);
   expect_abandoned();
   ASSERT_TRUE(cluster_.run_until([&] { return machine().cold() > 0; }));
@@ -237,7 +239,7 @@ class SlowRewrites : public Rewrites {
 };
 
 TEST_F(SlowRewrites, OneIsAbandonedIfTheLogOutgrowsItsLimit) {
-  begin_rewrite();
+  begin_rewrite(kManyKeys);
   for (int i = 0; i < 3; ++i) {  // the data stays small
     fill('b', 0, 10, 900'000);
   }
