@@ -40,6 +40,12 @@ class Grants : public testing::Test {
     };
   }
 
+  // The leader gets no lease of its own, because a read from that would pause all offers.
+  void offer_to(unsigned id) {
+    form({1, 2, 3}, {}, kLeasePromise - 1ms);
+    windows.set_round_trip(NodeId(id), 70ms);
+  }
+
   Raft& leader() { return cluster->raft(1); }
   Instant now() const { return cluster->now().mono; }
   Index commit(unsigned id) { return cluster->raft(id).commit(); }
@@ -174,7 +180,7 @@ TEST_F(Grants, OutlastTheLeaseOnASlowClockIfTheLeadersIsFast) {
 }
 
 TEST_F(Grants, DelayAnOfferToAnotherFollower) {
-  windows.set_round_trip(NodeId(2), 70ms);
+  offer_to(2);
   acquire(3);
   propose(1, 2);
   cluster->finish_writes(1);
@@ -190,9 +196,7 @@ TEST_F(Grants, DelayAnOfferToAnotherFollower) {
 }
 
 TEST_F(Grants, DoNotDelayAnOfferToTheLeaseholderItself) {
-  // The leader gets no lease of its own, because a read from that would pause all offers.
-  form({1, 2, 3}, {}, kLeasePromise - 1ms);
-  windows.set_round_trip(NodeId(3), 70ms);
+  offer_to(3);
   acquire(3);
   propose(1, 3);
   cluster->finish_writes(1);
