@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 # Ninja would delete the program if its link were interrupted.
 set(CMAKE_LINK_DEPENDS_USE_LINKER OFF)
-project(kvorum VERSION 0.8.0 LANGUAGES CXX)
+project(kvorum VERSION 0.9.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

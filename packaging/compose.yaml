@@ -1,13 +1,13 @@
 # Three nodes on one machine. docs/operating/containers.md has the details.
 #
 #     ./dev package
-#     docker build -t kvorum:0.8.0 -f packaging/Containerfile .
+#     docker build -t kvorum:0.9.0 -f packaging/Containerfile .
 #     export KVORUM_PASSWORD=$(openssl rand -hex 24)
 #     docker compose -f packaging/compose.yaml up --wait
 name: kvorum
 
 x-node: &node
-  image: ${KVORUM_IMAGE:-kvorum:0.8.0}
+  image: ${KVORUM_IMAGE:-kvorum:0.9.0}
   # A node derives its memory budget from this limit. Without one, each plans for the whole machine.
   mem_limit: ${KVORUM_MEMORY_LIMIT:-1g}
   restart: unless-stopped
