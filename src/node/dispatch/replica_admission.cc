@@ -1,54 +1,26 @@
 #include "node/dispatch/replica_admission.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "commands/arguments.h"
 #include "kv/base/job_shape.h"
-#include "kv/commands/memory_limit.h"
-#include "model/keys.h"
 #include "node/replication/ordered/transaction_size.h"
 #include "node/replication/ordered/write.h"
 
 namespace kvorum::node {
-namespace {
-
-// Whether a small transaction uses only short values. It looks up no key, so the partition may be
-// locked.
-bool stays_short(const Command& transaction, const kv::Table& table, const PendingGrowth& pending) {
-  const auto bytes = transaction.args[1].size() + kv::Table::kShortValueBytes;
-  // A command may repeat the name of a value.
-  const auto most =
-      bytes * std::max(bytes, static_cast<std::size_t>(transaction.number) * kv::kWorkElementBytes);
-  return most >> 10 < transaction.memory_limit_kb && pending.bytes_for(transaction) == 0 &&
-         each_command(transaction, [&table](const Command& one) {
-           using enum cmd::Memory;
-           const auto memory = cmd::spec_of(one).behavior.memory;
-           bool is_short = !stores_other_keys(one) && one.op != Op::kKeys && one.op != Op::kScan &&
-                           one.op != Op::kRange && memory != kRandom && memory != kSetRange &&
-                           memory != kSetBit && memory != kBitField;
-           each_key(one, [&](ByteView key) { is_short = is_short && !table.may_be_long(key); });
-           return is_short;
-         });
-}
-
-}  // namespace
 
 void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
   if (request.kind != OrderedWrite::kKind || !request.partition) {
     return;
   }
   auto& target = static_cast<const OrderedWrite&>(request).target();
-  const auto& table = target.machine().table();
-  const auto& growth = target.reply_turns().growth();
+  const auto access = !target.is_locked()          ? TableAccess::kOpen
+                      : target.loader() == nullptr ? TableAccess::kLocked
+                                                   : TableAccess::kLoading;
   const auto is_large = [&](const Command& write) {
-    // During a load, the table is empty.
-    if (!is_transaction(write.op) ||
-        (target.is_locked() && target.loader() == nullptr && stays_short(write, table, growth))) {
-      return false;
-    }
-    return may_fail_in_part(write, target.is_locked() ? nullptr : &table, growth);
+    return is_transaction(write.op) &&
+           may_fail_in_part(write, target.machine().table(), access, target.reply_turns().growth());
   };
   if (is_once(command.op) ? is_large(decoded(command.args[0])) : is_large(command)) {
     command.flags |= kMayExceedMemory;

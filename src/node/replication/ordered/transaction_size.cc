@@ -52,6 +52,22 @@ bool multiplies_data(const Command& one, const cmd::CommandSpec& spec) {
          (memory == cmd::Memory::kRandom && one.args.size() > 1 && one.args[1].starts_with('-'));
 }
 
+// Whether a small transaction uses only short values. It looks up no key.
+bool stays_short(const Command& transaction, const kv::Table& table, const PendingGrowth& pending) {
+  const auto bytes = transaction.args[1].size() + kv::Table::kShortValueBytes;
+  // A command may repeat the name of a value.
+  const auto most =
+      bytes * std::max(bytes, static_cast<std::size_t>(transaction.number) * kv::kWorkElementBytes);
+  return most >> 10 < transaction.memory_limit_kb && pending.bytes_for(transaction) == 0 &&
+         each_command(transaction, [&table](const Command& one) {
+           const auto& spec = cmd::spec_of(one);
+           bool is_short = !stores_other_keys(one) && !walks_all_keys(one) &&
+                           !extends_string(spec) && spec.behavior.memory != cmd::Memory::kRandom;
+           each_key(one, [&](ByteView key) { is_short = is_short && !table.may_be_long(key); });
+           return is_short;
+         });
+}
+
 // Follows the sizes of a transaction's keys. Doubles cannot overflow in a chain of unions.
 class TransactionSize {
  public:
@@ -130,16 +146,16 @@ class TransactionSize {
 
 }  // namespace
 
-bool may_fail_in_part(const Command& transaction, const kv::Table* table,
+bool may_fail_in_part(const Command& transaction, const kv::Table& table, TableAccess access,
                       const PendingGrowth& pending) {
   if (transaction.number < 2 ||
       each_command(transaction, [](const Command& one) { return !can_be_refused(one); })) {
     return false;
   }
-  if (table == nullptr) {
-    return true;
+  if (access != TableAccess::kOpen) {
+    return access == TableAccess::kLoading || !stays_short(transaction, table, pending);
   }
-  TransactionSize size(*table, pending, std::size_t{transaction.memory_limit_kb} << 10);
+  TransactionSize size(table, pending, std::size_t{transaction.memory_limit_kb} << 10);
   return !each_command(transaction, [&size](const Command& one) { return size.add(one); });
 }
 

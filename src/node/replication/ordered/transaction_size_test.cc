@@ -19,7 +19,8 @@ TEST(TransactionSize, OnlyCommandsThatCanUseMuchDataCount) {
   log.apply(kv::spec_from("ZADD small 1 a"));
   const Outbox outbox(ClientId(7));
   const PendingGrowth pending(outbox, 1);
-  const auto may_fail = [&](const std::vector<std::string>& lines, bool is_locked = false) {
+  const auto may_fail = [&](const std::vector<std::string>& lines,
+                            TableAccess access = TableAccess::kOpen) {
     Bytes commands;
     for (const auto& line : lines) {
       encode(kv::spec_from(line).command(), commands);
@@ -27,12 +28,15 @@ TEST(TransactionSize, OnlyCommandsThatCanUseMuchDataCount) {
     Command exec{
         .op = Op::kExec, .number = static_cast<std::int64_t>(lines.size()), .args = {"", commands}};
     limit_memory(exec, std::size_t{4} << 20);
-    return may_fail_in_part(exec, is_locked ? nullptr : &machine.table(), pending);
+    return may_fail_in_part(exec, machine.table(), access, pending);
   };
   EXPECT_FALSE(may_fail({"ZREMRANGEBYSCORE small 0 1", "ZADD small 2 b", "ZCARD small"}));
   EXPECT_FALSE(may_fail({"ZADD large 1 a", "ZREM large b", "ZSCORE large c"}));
-  EXPECT_FALSE(may_fail({"ZADD large 1 a", "SET k v"}, true));
-  EXPECT_TRUE(may_fail({"ZADD large 1 a", "ZPOPMIN small"}, true));
+  EXPECT_FALSE(may_fail({"ZADD large 1 a", "SET k v"}, TableAccess::kLocked));
+  EXPECT_TRUE(may_fail({"ZADD large 1 a", "ZPOPMIN small"}, TableAccess::kLocked));
+  EXPECT_FALSE(may_fail({"ZADD small 2 b", "ZPOPMIN small"}, TableAccess::kLocked));
+  EXPECT_TRUE(may_fail({"ZADD small 2 b", "ZRANDMEMBER small -9"}, TableAccess::kLocked));
+  EXPECT_TRUE(may_fail({"ZADD small 2 b", "ZPOPMIN small"}, TableAccess::kLoading));
   EXPECT_TRUE(may_fail({"ZRANGEBYSCORE large 0 inf", "DEL large"}));
   EXPECT_TRUE(may_fail({"ZUNIONSTORE small 1 large", "ZPOPMIN small 50000"}));
 }
