@@ -220,39 +220,37 @@ class ForgottenTtl : public MergeExpiry {
       a.run(now + 1, "del");
     }
   }
+  // Returns what node 2 has afterwards.
+  std::string forget_and_merge(std::int64_t later_deadline) {
+    cycle(300, later_deadline);
+    exchange();
+    return b.at(400);
+  }
 };
 
 TEST_F(ForgottenTtl, EndsAMemberThatKnewNone) {
   begin("sadd old");
   a.run(110, "expire 200");
-  cycle(300, 9000);
-  exchange();
-  EXPECT_EQ(b.at(400), "-");
+  EXPECT_EQ(forget_and_merge(9000), "-");
 }
 
 TEST_F(ForgottenTtl, EndsAMemberThatKnewALongerOne) {
   begin("sadd old expire 5000");
   a.run(110, "expire 200");
-  cycle(300, 9000);
-  exchange();
-  EXPECT_EQ(b.at(400), "-");
+  EXPECT_EQ(forget_and_merge(9000), "-");
 }
 
 TEST_F(ForgottenTtl, StaysWithAMemberThatSurvivesTheRemoval) {
   begin("sadd old");
   a.run(110, "expire 900");
   a.run(130, "srem old");
-  cycle(300, 900);
-  exchange();
-  EXPECT_EQ(b.at(400), "{unaware}@900");
+  EXPECT_EQ(forget_and_merge(900), "{unaware}@900");
 }
 
 TEST_F(ForgottenTtl, ExtendsNoTtlThatAMemberKnew) {
   begin("sadd old expire 500");
   a.run(130, "del");
-  cycle(300, 9000);
-  exchange();
-  EXPECT_EQ(b.at(400), "{unaware}@500");
+  EXPECT_EQ(forget_and_merge(9000), "{unaware}@500");
 }
 
 TEST_F(ForgottenTtl, DoesNotApplyToLaterCollections) {

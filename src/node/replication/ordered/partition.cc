@@ -428,6 +428,7 @@ void Partition::propose(Output& out, Now now) {
     propose_expiry(now);
   }
   evaluator_.drain(integrity_.quarantined(), out, now);
+  // Only now, because a script that writes nothing leaves the queue without an entry.
   if (!evaluator_.has_queue() && !is_locked()) {
     propose_expiry(now);
   }
