@@ -7,6 +7,7 @@
 #include <string>
 
 #include "rdb/file_reader.h"
+#include "rdb/omissions.h"
 #include "rdb/payload.h"
 #include "rdb/stream_reader.h"
 #include "rdb/stream_writer.h"
@@ -309,6 +310,20 @@ TEST(Rdb, EveryTruncationAndEveryChangedByteIsAnError) {
     auto changed = file;
     changed[at] ^= 0x10;
     EXPECT_THAT(keys_of(changed), HasSubstr("error: ")) << at;
+  }
+}
+
+TEST(Rdb, OnlyALeadingPropertyIsAnOmission) {
+  Bytes note;
+  put_property(note, Bytes(kNoteProperty) + "unchecked");
+  Bytes warning;
+  put_property(warning, kWarningProperty, "lost");
+  EXPECT_EQ(leading_omission(note + warning), "lost");
+  EXPECT_EQ(leading_omission(note), "");
+  EXPECT_EQ(leading_omission(""), "");
+  EXPECT_EQ(leading_omission(note + '\0' + string_of("k") + string_of(warning)), "");
+  for (std::size_t size = 0; size < warning.size(); ++size) {
+    EXPECT_EQ(leading_omission(warning.substr(0, size)), "") << size;
   }
 }
 

@@ -14,6 +14,7 @@
 #include "base/shown_text.h"
 #include "psync/key_counts.h"
 #include "psync/replica_link.h"
+#include "rdb/omissions.h"
 #include "rdb/valkey_writer.h"
 #include "rdb/writer.h"
 
@@ -58,23 +59,6 @@ struct ExportSummary {
   std::set<std::string> omissions;
 };
 
-// What a property of the file says is missing from it. Empty for all other properties.
-std::string export_omission(ByteView name, ByteView value) {
-  const auto after = [name](ByteView prefix) { return printable(name.substr(prefix.size())); };
-  if (name.starts_with(rdb::kOmittedProperty)) {
-    return fmt::format("keyspace '{0}'; to include it, add --map-db {0}=NUMBER",
-                       after(rdb::kOmittedProperty));
-  }
-  if (name.starts_with(rdb::kOmittedFeedProperty)) {
-    return fmt::format("feed '{}', with its entries and consumer groups; Redis has no feeds",
-                       after(rdb::kOmittedFeedProperty));
-  }
-  if (name.starts_with(rdb::kOmittedDetailProperty)) {
-    return after(rdb::kOmittedDetailProperty);
-  }
-  return name == rdb::kWarningProperty ? printable(value) : "";
-}
-
 // A file without field TTLs suits both servers as it is.
 Result<ExportSummary> write_export(ByteView export_bytes, bool for_valkey, OutputFile& file,
                                    importer::Console& console) {
@@ -92,7 +76,7 @@ Result<ExportSummary> write_export(ByteView export_bytes, bool for_valkey, Outpu
     if (name.starts_with(rdb::kNoteProperty)) {
       console.print("warning: " + printable(name.substr(rdb::kNoteProperty.size())));
     }
-    if (auto omission = export_omission(name, text); !omission.empty()) {
+    if (auto omission = rdb::omission_of(name, text); !omission.empty()) {
       summary.omissions.insert(std::move(omission));
     }
   };

@@ -86,12 +86,12 @@ void put_stream_omissions(ByteView key, const Stream& stream, Bytes& out) {
 }
 
 Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
-                          const ExportLimits& limits, Bytes& out) {
+                          const ExportLimits& limits, Bytes& out, Bytes& omissions) {
   const Bytes position(cursor.key());
   const Bytes record(row.value);
   const auto key = ByteView(position).substr(kRowKeyHead);
   if (row.type == Type::kStream && is_stored_feed(cursor, key)) {
-    rdb::put_property(out, Bytes(rdb::kOmittedFeedProperty).append(key));
+    rdb::put_property(omissions, Bytes(rdb::kOmittedFeedProperty).append(key));
     return return_to_key(cursor, position);
   }
   auto chunks = read_chunks(cursor, id, key, limits.memory_bytes / 2);
@@ -106,27 +106,27 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
   put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large),
                  limits.clock_offset);
   if (row.type == Type::kStream) {
-    put_stream_omissions(key, Stream(*large), out);
+    put_stream_omissions(key, Stream(*large), omissions);
   }
   return return_to_key(cursor, position);
 }
 
 Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
-                        bool& has_flags) {
+                        Bytes& omissions, bool& has_flags) {
   const auto key = cursor.key().substr(std::min(kRowKeyHead, cursor.key().size()));
   const auto row = decode_row(cursor.value());
   if (!row) {
     return malformed_key(key);
   }
   if (row->tag != 0 && !std::exchange(has_flags, true)) {
-    rdb::put_property(out, rdb::kOmittedFlagsProperty);
+    rdb::put_property(omissions, rdb::kOmittedFlagsProperty);
   }
   if (row->deadline) {
     put_fixed(out, rdb::Opcode::kDeadlineMs);
     put_fixed(out, limits.clock_offset.to_system(*row->deadline).value());
   }
   if (const auto id = Large::id_of(row->type, row->value)) {
-    return export_large(cursor, *row, *id, limits, out);
+    return export_large(cursor, *row, *id, limits, out, omissions);
   }
   if (row->type == kPagedString || has_stream_layout(row->type)) {
     return malformed_key(key);
@@ -143,18 +143,21 @@ Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, B
   if (cursor.valid() && cursor.key() < prefix) {
     cursor.seek(prefix);
   }
+  const auto start = out.size();
+  Bytes omissions;
   bool has_flags = false;
-  for (; cursor.valid() && out.size() < limits.piece_bytes; cursor.next()) {
+  for (; cursor.valid() && out.size() + omissions.size() < limits.piece_bytes; cursor.next()) {
     if (!cursor.key().starts_with(prefix)) {
       continue;
     }
     if (digest != nullptr) {
       *digest += stored_fingerprint(cursor.key(), cursor.value()).value_or(0);
     }
-    if (auto exported = export_key(cursor, limits, out, has_flags); !exported) {
+    if (auto exported = export_key(cursor, limits, out, omissions, has_flags); !exported) {
       return exported;
     }
   }
+  out.insert(start, omissions);
   return {};
 }
 

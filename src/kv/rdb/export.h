@@ -18,9 +18,10 @@ struct ExportLimits {
 };
 
 // Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.
-// Errors of the store are left in the cursor. Properties name what the records lack. One replaces
-// the change feed, because importing it would write to a feed of that name. `digest` grows by what
-// each key adds to Machine::digest().
+// Errors of the store are left in the cursor. Properties name what the records lack, and precede
+// them all, so that rdb::leading_omission() finds them. One replaces the change feed, because
+// importing it would write to a feed of that name. `digest` grows by what each key adds to
+// Machine::digest().
 Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out,
                          std::uint64_t* digest = nullptr);
 

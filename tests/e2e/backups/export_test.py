@@ -74,11 +74,43 @@ class Export(ClusterTest):
             file.write_bytes(b"older")
             send_all(self.kvorum, [("SELECT", name), ("SET", "k", "v")])
             done = subprocess.run(command, capture_output=True, text=True, check=False)
-            self.assertIn(f"kvorum export --map-db {name}=NUMBER", done.stderr)
+            self.assertRegex(done.stderr, f"use kvorum export.* add --map-db {name}=NUMBER")
             self.assertEqual((done.returncode, file.read_bytes()), (1, b"older"))
             self.kvorum.ask("DEL", "k")
             subprocess.run(command, capture_output=True, check=True)
             self.assertTrue(file.read_bytes().startswith(b"REDIS"))
+
+    def test_redis_cli_fails_whenever_an_export_is_incomplete(self):
+        folder = pathlib.Path(self.cluster.dir)
+        file, port = folder / "export.rdb", str(self.cluster.port(1))
+        command = ["redis-cli", "-p", port, "--rdb", file]
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "db5", "leaderless", "conflict=merge", "w=3")
+        # Other keys surround the one that matters, and their values look like an omission.
+        send_all(self.kvorum, [("SET", i, b"\xfa\x0f%kvorum-warning\1x") for i in range(1000)])
+        for omission, database, commands in (
+                ("the memcached flags", 0, "SET k v TAG 7"),
+                ("the memcached flags", 5, "SET k v TAG 7"),
+                ("stream k has XADD IDMP", 0, "XADD k IDMP p m * f v"),
+                ("the release by XNACK", 0, "XADD k 1 f v; XGROUP CREATE k g 0; "
+                 "XREADGROUP GROUP g c STREAMS k >; XNACK k g FAIL IDS 1 1")):
+            with self.subTest(omission, database=database):
+                self.kvorum.ask("SELECT", database)
+                send_all(self.kvorum, [one.split() for one in commands.split("; ")])
+                self.assertIn(omission, run("export", file, "-p", port, check=False).stderr)
+                log = pathlib.Path(self.cluster.data, "node1.log")
+                before = log.read_text().count(f"Not exported: {omission}")
+                done = subprocess.run(command, capture_output=True, check=False)
+                self.assertEqual(done.returncode, 1)
+                wait_for(lambda: log.read_text().count(f"Not exported: {omission}") > before,
+                         "the reason in the log")
+                self.kvorum.ask("DEL", "k")
+                subprocess.run(command, capture_output=True, check=True)
+
+        before = file.read_bytes()
+        send_all(self.kvorum, [("SELECT", 0), ("KV.FEED", "CREATE", "changes")])
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        self.assertIn("Not exported: feed 'changes'", done.stderr)
+        self.assertEqual((done.returncode, file.read_bytes()), (1, before))
 
     def test_redis_cli_keeps_its_file_if_only_a_stopped_node_may_have_a_write(self):
         file = pathlib.Path(self.cluster.dir) / "export.rdb"

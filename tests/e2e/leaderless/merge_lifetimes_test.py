@@ -2,6 +2,7 @@
 # Test group: processes
 
 import pathlib
+import subprocess
 import unittest
 
 from harness import Connection, free_base_port, run, wait_for
@@ -137,8 +138,11 @@ class Lifetimes(Merging):
         done = run(*export, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("1 key with several TTLs", done.stdout + done.stderr)
+        redis_cli = ["redis-cli", "-p", str(self.cluster.port(2)), "--rdb", export[1]]
+        self.assertEqual(subprocess.run(redis_cli, capture_output=True, check=False).returncode, 1)
         one.ask("KV.AT", "all", "PEXPIRE", "visitor", HOUR_MS)
         run(*export)
+        subprocess.run(redis_cli, capture_output=True, check=True)
 
     def test_600_windows_leave_a_counter_small_while_a_replica_is_down(self):
         one, two, _ = self.every()

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <utility>
 
 #include "base/check.h"
 #include "model/keyspaces/partitions.h"
 #include "node/base/version.h"
 #include "node/replication/ordered/partition.h"
+#include "rdb/omissions.h"
 #include "rdb/writer.h"
 
 namespace kvorum::node {
@@ -77,6 +77,9 @@ Result<std::optional<Bytes>> Backup::make_piece() {
   if (piece_.empty() && phase_ != Phase::kEnded) {
     return std::nullopt;
   }
+  if (const auto whole = check_omissions(piece_); !whole) {
+    return tl::unexpected(whole.error());
+  }
   return std::exchange(piece_, {});
 }
 
@@ -111,7 +114,7 @@ Result<void> Backup::probe() {
       }
       leaderless_.emplace(copy_deps, first, conn_, rdb_.probed());
     }
-    if (auto whole = check_omissions(); !whole) {
+    if (auto whole = check_omissions(rdb_.omissions() + leaderless_omissions()); !whole) {
       return whole;
     }
     if (!leaderless_->is_done()) {
@@ -132,21 +135,37 @@ Result<void> Backup::probe() {
   return {};
 }
 
-Result<void> Backup::check_omissions() const {
-  if (format_ != Format::kRdb || requested_.reads_omissions || !leaderless_) {
+// A client that would not report an omission gets no complete file. Each piece has its omissions
+// at its front.
+Result<void> Backup::check_omissions(ByteView records) const {
+  if (format_ != Format::kRdb || requested_.reads_omissions) {
     return {};
   }
-  auto omitted = rdb_.omitted();
-  std::ranges::copy_if(rdb_.probed(), std::back_inserter(omitted), [this](const std::string& name) {
-    return leaderless_->may_have_keys(name);
-  });
-  if (!omitted.empty()) {
-    return fail(ErrorCode::kRefused,
-                "the file would lack the keyspace '{0}'; use kvorum export --map-db {0}=NUMBER",
-                omitted.front());
+  const auto omission = rdb::leading_omission(records);
+  return omission.empty()
+             ? Result<void>()
+             : fail(ErrorCode::kRefused,
+                    "the file would be incomplete, so use kvorum export. Not exported: {}",
+                    omission);
+}
+
+// As properties of an RDB file, for the pages that were read so far.
+Bytes Backup::leaderless_omissions() const {
+  Bytes out;
+  if (!leaderless_) {
+    return out;
   }
-  const auto warnings = leaderless_->warnings(true);
-  return warnings.empty() ? Result<void>() : fail(ErrorCode::kRefused, "{}", warnings.front());
+  for (const auto& name : rdb_.probed()) {
+    if (leaderless_->may_have_keys(name)) {
+      put_omitted_keyspace(name, out);
+    }
+  }
+  for (const auto& texts : {leaderless_->warnings(true), rdb_.warnings()}) {
+    for (const auto& text : texts) {
+      put_rdb_warning(text, out);
+    }
+  }
+  return out;
 }
 
 void Backup::open_streams() {
@@ -290,7 +309,8 @@ void Backup::add_records(PartitionId id, RecordsPiece piece) {
 
 Result<void> Backup::read_leaderless() {
   if (!leaderless_ || leaderless_->is_done()) {
-    return check_omissions().map([this] { end_file(); });
+    end_file();
+    return {};
   }
   return leaderless_->next_page().and_then([this](const std::optional<LeaderlessCopy::Page>& page) {
     if (page && format_ == Format::kRdb) {
@@ -313,12 +333,15 @@ Result<void> Backup::read_leaderless() {
 }
 
 void Backup::end_file() {
-  if (leaderless_) {
+  if (format_ == Format::kRdb) {
+    piece_ = leaderless_omissions();
+  } else if (leaderless_) {
     for (const auto& text : leaderless_->warnings(true)) {
-      format_ == Format::kRdb ? put_rdb_warning(text, piece_)
-                              : encoder_.add(BackupWarning{text}, piece_);
+      encoder_.add(BackupWarning{text}, piece_);
       time_.reset();
     }
+  }
+  if (leaderless_) {
     for (const auto& warning : leaderless_->warnings(false)) {
       const auto text = warning + ". The keyspace is empty at the other nodes";
       if (format_ == Format::kRdb) {
@@ -327,14 +350,6 @@ void Backup::end_file() {
         encoder_.add(BackupNote{text}, piece_);
       }
     }
-  }
-  for (const auto& name : rdb_.probed()) {
-    if (leaderless_ && leaderless_->may_have_keys(name)) {
-      put_omitted_keyspace(name, piece_);
-    }
-  }
-  for (const auto& text : rdb_.warnings()) {
-    put_rdb_warning(text, piece_);
   }
   if (format_ == Format::kBackup) {
     CHECK(cut_.captured().empty(), "the backup ends without all ordered partitions");

@@ -50,7 +50,8 @@ class Backup {
   Result<std::optional<Bytes>> make_piece();
   Result<void> begin_file();
   Result<void> probe();
-  Result<void> check_omissions() const;
+  Result<void> check_omissions(ByteView records) const;
+  Bytes leaderless_omissions() const;
   void open_streams();
   BackupHeader header();
   std::size_t piece_bytes() const;

@@ -1,5 +1,6 @@
 #include "node/features/backup/capture.h"
 
+#include "kv/storage/feed_state.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -38,7 +39,10 @@ void Capture::advance(Partition& partition, Output& out) {
       const auto& digests = partition.checkpointer().newest_digests();
       captured.state_digest = digests.state;
       captured.check = std::make_shared<ScanCheck>(id, digests);
-      captured.keys = machine.size() - (machine.feed() != nullptr ? 1 : 0);
+      if (const auto* feed = machine.feed()) {
+        captured.feed_key = feed->key;
+      }
+      captured.keys = machine.size() - (captured.feed_key ? 1 : 0);
       gate_.release(marker_, id);
       pending_.erase(id);
     } else if (!std::exchange(pending_[id], true)) {

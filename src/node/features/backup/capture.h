@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 
 #include "kv/machine/machine.h"
@@ -21,6 +22,7 @@ struct CapturedPartition {
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   NodeId source = {};  // if another node has the cursor
   std::shared_ptr<ScanCheck> check = nullptr;
+  std::optional<Bytes> feed_key = std::nullopt;  // known only if this node has the cursor
 
   static void each_field(auto& self, auto& field) {
     field.converted(self.record, kv::Machine::encode, kv::Machine::decode);

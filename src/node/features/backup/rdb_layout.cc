@@ -140,7 +140,7 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
       if (keyspace.leaderless()) {
         layout.probed_.insert(keyspace.name);
       } else if (may_have_keys(keyspace, captured)) {
-        layout.omitted_.push_back(keyspace.name);
+        put_omitted_keyspace(keyspace.name, layout.omissions_);
       }
     } else if (const auto rival = find_number(requested, keyspace.id.value());
                rival == requested.end()) {
@@ -156,8 +156,12 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
     return !layout.numbers_.contains(keyspace.name);
   });
   for (const auto& [id, partition] : captured) {
-    if (const auto* keyspace = layout.keyspace_of(id); keyspace != nullptr && partition.keys > 0) {
+    const auto* keyspace = layout.keyspace_of(id);
+    if (keyspace != nullptr && partition.keys > 0) {
       layout.ordered_keys_[layout.numbers_.at(keyspace->name)] += partition.keys;
+    }
+    if (keyspace != nullptr && partition.feed_key) {
+      rdb::put_property(layout.omissions_, Bytes(rdb::kOmittedFeedProperty) + *partition.feed_key);
     }
   }
   return layout;
@@ -165,9 +169,7 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
 
 Bytes RdbLayout::header(const kv::Scripts& catalog) const {
   Bytes out(rdb::kFileSignature);
-  for (const auto& name : omitted_) {
-    put_omitted_keyspace(name, out);
-  }
+  out += omissions_;
   for (const auto& [database, keys] : ordered_keys_) {
     rdb::put_property(out, fmt::format("{}{}={}", rdb::kKeyCountProperty, database, keys));
   }
@@ -207,7 +209,9 @@ Result<void> RdbLayout::put_keys(PartitionId partition, ByteView records, WallMs
     if (with_tags) {
       put_rdb_tag(tag, out);
     } else if (tag != 0 && !std::exchange(has_omitted_flags_, true)) {
-      rdb::put_property(out, rdb::kOmittedFlagsProperty);
+      Bytes property;
+      rdb::put_property(property, rdb::kOmittedFlagsProperty);
+      out.insert(0, property);
     }
   };
   const bool whole = each_record(records, [&](ByteView key, ByteView value) {

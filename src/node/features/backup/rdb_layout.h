@@ -37,16 +37,17 @@ class RdbLayout {
   static Result<RdbLayout> plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
                                 const std::map<PartitionId, CapturedPartition>& captured);
 
-  // The ordered keyspaces with keys that the file omits.
-  const std::vector<std::string>& omitted() const { return omitted_; }
+  // Properties for what the file is known to lack before any key is read: the omitted ordered
+  // keyspaces that have keys, and the feeds of this node's partitions.
+  const Bytes& omissions() const { return omissions_; }
   // The leaderless keyspaces that the file omits. Only their replicas know whether they have keys.
   const std::set<std::string>& probed() const { return probed_; }
-  // The signature, the names of the omitted ordered keyspaces that have keys, the key counts, and
-  // the function libraries.
+  // The signature, omissions(), the key counts, and the function libraries.
   Bytes header(const kv::Scripts& catalog) const;
   // The record that precedes a partition's keys. Empty if the partition is not exported.
   std::optional<Bytes> partition_header(PartitionId partition) const;
-  // Appends the keys of a MergedPage. Of several siblings, it takes the newest.
+  // Appends the keys of a MergedPage. Of several siblings, it takes the newest. A property that
+  // names omitted flags goes to the front of `out`.
   Result<void> put_keys(PartitionId partition, ByteView records, WallMs system_time,
                         ClockOffset offset, Bytes& out, bool with_tags = false);
   // About the siblings and TTLs that were left out so far.
@@ -57,7 +58,7 @@ class RdbLayout {
 
   KeyspaceTable keyspaces_;  // those in the file
   DatabaseNumbers numbers_;
-  std::vector<std::string> omitted_;
+  Bytes omissions_;
   std::set<std::string> probed_;
   bool has_omitted_flags_ = false;
   std::map<std::uint32_t, std::uint64_t> ordered_keys_;      // by database, as counted in memory
