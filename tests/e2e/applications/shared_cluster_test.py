@@ -115,9 +115,8 @@ class FullQueue(SharedCluster):
         wait_for(self.is_refused, "a full database")
 
     def is_refused(self):
-        self.written += 1
         try:
-            return not self.client.ask("SET", self.written, 1)
+            return not self.client.ask("RPUSH", "jobs", 1)  # other writes may use the reserve
         except RespError as error:
             return str(error).startswith("OOM")
 
