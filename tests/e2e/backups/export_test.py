@@ -101,6 +101,9 @@ class Export(ClusterTest):
                 before = log.read_text().count(f"Not exported: {omission}")
                 done = subprocess.run(command, capture_output=True, check=False)
                 self.assertEqual(done.returncode, 1)
+                redis = Redis(self, snapshot=file)
+                redis.ask("SELECT", database)
+                self.assertEqual(redis.ask("EXISTS", "k"), 1)
                 wait_for(lambda: log.read_text().count(f"Not exported: {omission}") > before,
                          "the reason in the log")
                 self.kvorum.ask("DEL", "k")

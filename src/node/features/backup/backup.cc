@@ -77,8 +77,14 @@ Result<std::optional<Bytes>> Backup::make_piece() {
   if (piece_.empty() && phase_ != Phase::kEnded) {
     return std::nullopt;
   }
-  if (const auto whole = check_omissions(piece_); !whole) {
-    return tl::unexpected(whole.error());
+  if (completeness_) {
+    completeness_ = check_omissions(piece_);
+  }
+  if (piece_.empty() && !completeness_) {
+    // The client has overwritten its file by now, so it gets one that loads before the failure.
+    put_fixed(piece_, rdb::Opcode::kEnd);
+    put_fixed(piece_, std::uint64_t{0});  // no checksum
+    exported_ = completeness_;
   }
   return std::exchange(piece_, {});
 }
@@ -135,7 +141,7 @@ Result<void> Backup::probe() {
   return {};
 }
 
-// A client that would not report an omission gets no complete file. Each piece has its omissions
+// A client that would not report an omission gets a failure instead. Each piece has its omissions
 // at its front.
 Result<void> Backup::check_omissions(ByteView records) const {
   if (format_ != Format::kRdb || requested_.reads_omissions) {

@@ -81,6 +81,7 @@ class Backup {
   bool has_woken_ = false;  // for the outcome of the cut
 
   Result<void> exported_;
+  Result<void> completeness_;  // names the first omission in the pieces so far
   Timer pause_{deps_.runtime.timers(), [this] { deps_.runtime.wake(conn_); }};
 };
 

@@ -60,8 +60,11 @@ void SyncRequest::reply(Session& session) {
     return sessions_.reply(session).error(outcome_->error());
   }
   connections.omit_reply(session.id);
-  if (failed || !outcome_) {
-    return connections.cut(session.id);  // the protocol has no errors inside the file
+  if (!outcome_) {
+    return connections.cut(session.id);
+  }
+  if (failed) {
+    return connections.close_after_replies(session.id);  // no error fits inside the file
   }
   CHECK(is_streaming() && sent_ == piece_.size(), "the RDB file ends before all of it is sent");
   Bytes end;
