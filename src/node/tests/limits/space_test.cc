@@ -58,6 +58,24 @@ TEST_F(Space, OfTransactionsThoseThatOnlyFreeSomeAreTaken) {
   EXPECT_EQ(cluster_.replies(leader_, conn)[7], "[\"1\" 1]");
 }
 
+TEST_F(Space, AFullLeaderHandsOverSoThatOtherNodesRunScripts) {
+  const std::uint32_t full = leader_ % 3 + 1;
+  const std::uint32_t spare = full % 3 + 1;
+  const auto fill = [this](std::uint32_t id) {
+    cluster_.node(id).node->step(DiskSpace{{true, 1'000'000, 1000, 1000}}, cluster_.now());
+  };
+  fill(full);
+  cluster_.run_for(10s);
+  fill(leader_);
+  cluster_.run_for(2s);
+  EXPECT_EQ(cluster_.leader(), spare);
+  EXPECT_EQ(cluster_.ask(spare, "EVAL return(redis.call('INCR',KEYS[1])) 1 n"), "1");
+
+  fill(spare);
+  cluster_.run_for(20s);
+  EXPECT_EQ(cluster_.leader(), spare) << "no other node has space";
+}
+
 TEST_F(Space, AFollowerWithoutRoomVotesAndCatchesUpLater) {
   const std::uint32_t full = leader_ % 3 + 1;
   const std::uint32_t other = full % 3 + 1;

@@ -92,7 +92,6 @@ TEST_F(HostChangeTest, WritesAvoidAHostWithAFullDiskAndKeepTheirOrder) {
               testing::ElementsAre("nil", "1", "1", "5", "\"5\""));
   cluster->run_for(5s);
   EXPECT_EQ(one.ask("INCR b"), "6");
-  EXPECT_EQ(leader(1), first_leader_);
   expect_nothing_held();
 }
 

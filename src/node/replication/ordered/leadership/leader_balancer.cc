@@ -173,13 +173,14 @@ std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, con
   auto group = situation_of(partition);
   group.is_pinned = tenures_.at(partition.id()).is_pinned();
   group.balances_counts = group.balances_counts && balances_counts;
-  group.has_blocked_disk = deps_.disk.is_blocked() && !KVORUM_MUTANT(kStalledLeaderStays);
+  // A full leader would refuse the scripts of all nodes. Unlike a blocked one, it can still vote.
+  const bool is_blocked = deps_.disk.is_blocked() && !KVORUM_MUTANT(kStalledLeaderStays);
+  group.has_blocked_disk = is_blocked || deps_.disk.is_low();
   const auto peers = partition.raft().progress();
   for (auto& voter : group.voters) {
     voter.led = led.contains(voter.node) ? led.at(voter.node) : 0;
     if (const auto peer = std::ranges::find(peers, voter.node, &raft::Progress::node);
-        peer != peers.end() &&
-        (!group.has_blocked_disk || can_win_without_leader(partition, voter.node))) {
+        peer != peers.end() && (!is_blocked || can_win_without_leader(partition, voter.node))) {
       voter.eligibility = eligibility(partition, *peer);
     }
     // Before the alarm, the usual waits apply, or leaders would circulate among busy disks.

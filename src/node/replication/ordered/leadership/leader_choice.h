@@ -39,7 +39,7 @@ struct LeaderSituation {
       0;  // running replicas that have had no connection to the leader for a while
   bool is_pinned = false;
   bool balances_counts = false;
-  bool has_blocked_disk = false;  // the leader's
+  bool has_blocked_disk = false;  // the leader's, or it is full
 };
 
 struct LeaderMove {
