@@ -5,7 +5,7 @@ usage: io_threads.py [--threads N] [--rounds N]
 
 Each load has 50 connections and reads 64-byte values from 100,000 keys. Without pipelining the
 client is redis-benchmark, which needs about as much CPU as the server. The pipelined loads use a
-client that only counts the reply bytes, so that the server is the bottleneck: "logic busy" shows
+client that only counts the reply bytes, so that the server is the bottleneck: "main thread busy" shows
 whether it is. Results are medians. KVORUM_BIN is the program.
 """
 
@@ -114,8 +114,8 @@ def main() -> None:
             nodes[threads] = Cluster(1)
             cleanup.callback(nodes[threads].destroy)
             fill_resp(nodes[threads].port(1), KEYS)
-        print("| pipeline depth | I/O threads | GET/s | logic thread, µs per GET | "
-              "I/O threads, µs per GET | logic busy |\n" + "|---" * 6 + "|")
+        print("| pipeline depth | I/O threads | GET/s | main thread, µs per GET | "
+              "I/O threads, µs per GET | main thread busy |\n" + "|---" * 6 + "|")
         for depth, load in loads.items():
             rounds = [[measure(node, load) for node in nodes.values()]
                       for _ in range(options.rounds)]

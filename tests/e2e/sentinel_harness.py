@@ -138,8 +138,8 @@ class Writer(ClientProcess):
     """A client process that increments a key, by default `name`, until it is closed."""
 
     def __init__(self, cluster: SentinelCluster, name: str, setup: str = "", key: str = "",
-                 loop: str = "") -> None:
-        interpreter, file, plain_loop = CLIENTS[name]
+                 loop: str = "", interpreter: str = "") -> None:
+        usual_interpreter, file, plain_loop = CLIENTS[name]
         if not setup:
             setup = re.search(rf"### Sentinel: {name}\n\n```\w+\n(.*?)```", PAGE.read_text(),
                               re.S)[1]
@@ -148,4 +148,5 @@ class Writer(ClientProcess):
         folder = pathlib.Path(tempfile.mkdtemp(dir=cluster.dir))
         (folder / file).write_text(setup + (loop or plain_loop))
         (folder / "node_modules").symlink_to(os.path.join(node_clients(), "node_modules"))
-        super().__init__(key or name, [interpreter, file, key or name], folder)
+        command = [interpreter or usual_interpreter, file, key or name]
+        super().__init__(key or name, command, folder)

@@ -1,12 +1,21 @@
 """Stock clients, configured as docs/developing/connect.md says, continue when their node fails."""
 # Test group: processes
 
+import os
 import signal
 import unittest
 
 from audit_harness import audited
 from harness import wait_for
 from sentinel_harness import CLIENTS, SentinelCluster, Writer, others
+from survival_harness import NEWER_PYTHON
+
+# A fault meets a command in flight. Between commands, the pool would replace the connection.
+BLOCKING_LOOP = """
+import sys
+while True:
+    client.blpop("empty", 0.05)
+    print("count", client.incr(sys.argv[1]), flush=True)"""
 
 
 class StockClients(unittest.TestCase):
@@ -15,14 +24,19 @@ class StockClients(unittest.TestCase):
         self.addCleanup(self.cluster.destroy)
         self.enterContext(audited(self, self.cluster))
 
-    def start(self, name, setup=""):
-        writer = Writer(self.cluster, name, setup)
+    def start(self, name, setup="", **options):
+        writer = Writer(self.cluster, name, setup, **options)
         self.addCleanup(writer.close)
         writer.await_progress()
         return writer
 
     def continue_through(self, fault, repair):
         writers = [self.start(name) for name in CLIENTS]
+        with self.subTest("redis-py 7.4"):
+            if not os.path.exists(NEWER_PYTHON):
+                self.skipTest("needs redis-py 7.4")
+            writers.append(self.start("redis-py", key="redis-py-7.4", loop=BLOCKING_LOOP,
+                                      interpreter=NEWER_PYTHON))
         for _ in range(2):
             victim = self.cluster.primary()
             fault(victim)
