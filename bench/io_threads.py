@@ -5,8 +5,8 @@ usage: io_threads.py [--threads N] [--rounds N]
 
 Each load has 50 connections and reads 64-byte values from 100,000 keys. Without pipelining the
 client is redis-benchmark, which needs about as much CPU as the server. The pipelined loads use a
-client that only counts the reply bytes, so that the server is the bottleneck: "main thread busy" shows
-whether it is. Results are medians. KVORUM_BIN is the program.
+client that only counts the reply bytes, so that the server is the bottleneck: "main thread busy"
+shows whether it is. Results are medians. KVORUM_BIN is the program.
 """
 
 import argparse
