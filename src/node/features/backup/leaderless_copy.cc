@@ -10,6 +10,7 @@
 #include "model/levels/provided_level.h"
 #include "node/base/cluster/forming.h"
 #include "node/base/version.h"
+#include "node/features/backup/source.h"
 
 namespace kvorum::node {
 namespace {
@@ -21,6 +22,8 @@ constexpr Duration kPageBurst = 2ms;
 constexpr Duration kKeepaliveInterval = 20s;
 // A page that has not begun to arrive by then may be lost, while others keep the link busy.
 constexpr Duration kMaxWaitForBusyLink = 50s;
+// A link that has broken is connected again by then, if its node is up.
+constexpr Duration kReconnectWait = 1s;
 
 // The fewest replicas that have a write which was acknowledged under the keyspace's policies.
 std::size_t fewest_acknowledging_replicas(Keyspace keyspace) {
@@ -72,13 +75,19 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
   if (!read_own_replica(*keyspace) || needs_wake_) {
     return std::nullopt;
   }
-  auto asked = std::move(asked_.front());
-  asked_.pop_front();
-  share_.set(share_.bytes() - asked.expected_bytes);
   deadline_.reset();
   waits_since_.reset();
   has_waited_ = false;
-  if (!take_answers(*keyspace, asked)) {
+  const bool fits = take_answers(*keyspace, asked_.front());
+  if (fits && !asked_.front().unasked.empty()) {
+    ask_replicas(asked_.front());
+    deps_.runtime.wake(conn_);
+    return std::nullopt;
+  }
+  auto asked = std::move(asked_.front());
+  asked_.pop_front();
+  share_.set(share_.bytes() - asked.expected_bytes);
+  if (!fits) {
     pages_.clear();
     asked.range.is_large = true;
     plan_.add(asked.range);
@@ -93,6 +102,9 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
 
 void LeaderlessCopy::drain() {
   pause_.cancel();
+  for (auto& asked : asked_) {
+    ask_replicas(asked);
+  }
   while (!asked_.empty() && ask_next()) {
   }
   if (needs_wake_ && (is_settled() || is_keepalive_due())) {
@@ -121,7 +133,8 @@ bool LeaderlessCopy::ask_next() {
   const auto& windows = deps_.runtime.windows();
   std::size_t window = 0;
   std::size_t peers = 0;
-  for (const auto node : keyspace->replicas(partition, deps_.cluster.membership.founders())) {
+  const auto replicas = keyspace->replicas(partition, deps_.cluster.membership.founders());
+  for (const auto node : replicas) {
     window = std::max(window, windows.bytes(node));
     peers += node != deps_.runtime.self() ? 1 : 0;
   }
@@ -149,34 +162,55 @@ bool LeaderlessCopy::ask_next() {
   const auto range = plan_.take(reads_ahead);
   const auto last_hash = window == 0 ? plan_.page_limit(range) : range.last_hash;
   asked_.push_back({range, last_hash, peers * bytes});
-  ask_replicas(*keyspace, asked_.back(), asked_.size() > 1);
+  auto& asked = asked_.back();
+  asked.unasked.assign(replicas.begin(), replicas.end());
+  asked.reads_own = std::erase(asked.unasked, deps_.runtime.self()) > 0;
+  ask_replicas(asked);
   return true;
 }
 
-void LeaderlessCopy::ask_replicas(const Keyspace& keyspace, AskedRange& asked, bool is_ahead) {
-  const auto& membership = deps_.cluster.membership;
-  const auto self = deps_.runtime.self();
+void LeaderlessCopy::ask_replicas(AskedRange& asked) {
   const auto& range = asked.range;
-  const PageRequest request{range.partition, range.first_hash, asked.last_hash, is_ahead};
-  for (const auto node : keyspace.replicas(range.partition, membership.founders())) {
-    if (node == self) {
-      asked.reads_own = true;
-    } else if (silent_.contains(node) || !membership.is_up(node)) {
-      note_missing(keyspace, node, "it could not be reached");
-    } else {
-      asked.queries.emplace_back(
-          node,
-          deps_.cluster.queries.ask(owner_, make_query(self, node, request, {request.partition})));
+  const PageRequest request{range.partition, range.first_hash, asked.last_hash,
+                            &asked != &asked_.front()};
+  std::erase_if(asked.unasked, [&](NodeId node) {
+    if (silent_.contains(node) || !deps_.cluster.membership.is_up(node)) {
+      return false;
+    }
+    auto query = make_query(deps_.runtime.self(), node, request, {request.partition});
+    asked.queries.emplace_back(node, deps_.cluster.queries.ask(owner_, std::move(query)));
+    return true;
+  });
+}
+
+// Its open queries for later ranges may be lost too, and each would cost another timeout.
+void LeaderlessCopy::ask_again(NodeId node) {
+  asked_.front().unasked.push_back(node);
+  for (auto& asked : asked_) {
+    const auto query =
+        std::ranges::find_if(asked.queries, [node](const auto& one) { return one.first == node; });
+    if (query != asked.queries.end() && !deps_.cluster.queries.is_answered(owner_, query->second)) {
+      deps_.cluster.queries.take(owner_, query->second);
+      asked.queries.erase(query);
+      asked.unasked.push_back(node);
     }
   }
 }
 
+bool LeaderlessCopy::is_gone(NodeId node) const {
+  const auto& health = deps_.cluster.peer_health;
+  return silent_.contains(node) ||
+         (!health.is_reachable(node) && health.silent_for(node) > kReconnectWait);
+}
+
 bool LeaderlessCopy::is_settled() const {
+  const auto& asked = asked_.front();
+  const auto is_closed = [this](const auto& query) {
+    return silent_.contains(query.first) || deps_.cluster.queries.is_answered(owner_, query.second);
+  };
   return deps_.runtime.now().mono >= deadline_.value_or(Instant::max()) ||
-         std::ranges::all_of(asked_.front().queries, [this](const auto& query) {
-           return silent_.contains(query.first) ||
-                  deps_.cluster.queries.is_answered(owner_, query.second);
-         });
+         (std::ranges::all_of(asked.queries, is_closed) &&
+          std::ranges::all_of(asked.unasked, [this](NodeId node) { return is_gone(node); }));
 }
 
 bool LeaderlessCopy::is_keepalive_due() const {
@@ -200,16 +234,24 @@ bool LeaderlessCopy::read_own_replica(const Keyspace& keyspace) {
   return !asked.reads_own;
 }
 
-bool LeaderlessCopy::take_answers(const Keyspace& keyspace, const AskedRange& asked) {
+bool LeaderlessCopy::take_answers(const Keyspace& keyspace, AskedRange& asked) {
+  for (const auto node : std::exchange(asked.unasked, {})) {
+    note_missing(keyspace, node, "it could not be reached");
+  }
+  ++asked.attempts;
   bool fits = true;
-  for (const auto& [node, id] : asked.queries) {
+  for (const auto& [node, id] : std::exchange(asked.queries, {})) {
     const auto answer = deps_.cluster.queries.take(owner_, id).answer;
     const auto refused = answer ? answer->refused : ErrorCode::kTimeout;
+    const bool is_lost = refused == ErrorCode::kTimeout ||
+                         (refused == ErrorCode::kNoQuorum && answer->reply == "down");
     if (auto page = answer && !refused ? ReplicaPage::decode(answer->reply) : std::nullopt) {
       add_page(keyspace, node, std::move(*page));
     } else if (refused == ErrorCode::kBusy && !asked.range.is_large) {
       fits = false;
-    } else if (refused == ErrorCode::kTimeout) {
+    } else if (is_lost && !is_gone(node) && asked.attempts < BackupSource::kMaxReadAttempts) {
+      ask_again(node);
+    } else if (is_lost) {
       silent_.insert(node);
       note_missing(keyspace, node, "it could not be reached");
     } else {

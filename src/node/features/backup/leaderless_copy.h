@@ -54,18 +54,22 @@ class LeaderlessCopy {
     std::size_t expected_bytes = 0;  // from all other replicas
     bool reads_own = false;
     std::vector<std::pair<NodeId, std::uint64_t>> queries = {};
+    std::vector<NodeId> unasked = {};  // their link is down, or a message was lost
+    int attempts = 0;
   };
 
   // Asks for the next range, if the window and the pace allow it. Returns whether it did.
   bool ask_next();
-  void ask_replicas(const Keyspace& keyspace, AskedRange& asked, bool is_ahead);
+  void ask_replicas(AskedRange& asked);
+  void ask_again(NodeId node);
+  bool is_gone(NodeId node) const;
   // Whether the oldest range has all the answers that it will get.
   bool is_settled() const;
   bool is_keepalive_due() const;
   // Returns whether this node's replica has answered.
   bool read_own_replica(const Keyspace& keyspace);
   // Returns false if a replica found the page too large to be read ahead.
-  bool take_answers(const Keyspace& keyspace, const AskedRange& asked);
+  bool take_answers(const Keyspace& keyspace, AskedRange& asked);
   Result<Page> merge(const Keyspace& keyspace, const PagePlan::Range& range);
   void add_page(const Keyspace& keyspace, NodeId node, ReplicaPage page);
   void note_missing(const Keyspace& keyspace, NodeId node, ByteView reason);

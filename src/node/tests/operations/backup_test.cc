@@ -90,6 +90,11 @@ std::vector<std::string> warnings_of(ByteView file) {
   return texts;
 }
 
+bool asks_node_2_for_page(const Query& query) {
+  const auto message = BackupMessage::of(query);
+  return query.to == NodeId(2) && message && message->type == BackupMessage::Type::kReadPage;
+}
+
 // As on a host of its own. The node stays down.
 void restore_node(TestCluster& cluster, std::uint32_t node, std::uint32_t nodes, ByteView file,
                   bool finishes = true) {
@@ -333,13 +338,16 @@ TEST_F(Backups, MergeLeaderlessReplicasAndNameTheMissingOnes) {
 TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
   run(cluster_, 1, {"SELECT fast", "SET k v"});
   // Node 2 gets the first request for a page late, while the link to `busy` makes progress.
-  const auto warnings_after = [&](Duration delay, NodeId busy, bool is_one_message = true) {
+  const auto asks_again = [&](Duration delay, NodeId busy, bool is_one_message = true) {
     std::optional<Query> held;
     std::optional<Instant> due;
+    bool is_repeated = false;
     cluster_.intercept = [&](const Query& query) {
-      const auto message = BackupMessage::of(query);
-      if (due || query.to != NodeId(2) || !message ||
-          message->type != BackupMessage::Type::kReadPage) {
+      if (!asks_node_2_for_page(query)) {
+        return false;
+      }
+      if (due) {
+        is_repeated |= held && query.partitions == held->partitions;
         return false;
       }
       held = query;
@@ -355,13 +363,64 @@ TEST_F(Backups, WaitForALeaderlessReplicaWhileItsLinkDeliversALongMessage) {
       }
     });
     cluster_.intercept = {};
+    EXPECT_THAT(warnings_of(file), IsEmpty());
+    return is_repeated;
+  };
+  EXPECT_FALSE(asks_again(20s, NodeId(2)));
+  EXPECT_TRUE(asks_again(20s, NodeId(3)));
+  EXPECT_FALSE(asks_again(70s, NodeId(2))) << "and no piece takes 60 s";
+  EXPECT_TRUE(asks_again(70s, NodeId(2), false)) << "the request may be lost";
+}
+
+TEST_F(Backups, AskALeaderlessReplicaAgainOnlyAFewTimesAndWhileItIsUp) {
+  run(cluster_, 1, {"SELECT fast", "SET k v"});
+  int lost = 0;
+  const auto warnings_after = [&](int losses, bool freezes = false) {
+    lost = 0;
+    cluster_.intercept = [&](const Query& query) {
+      if (lost == losses || !asks_node_2_for_page(query)) {
+        return false;
+      }
+      if (freezes) {
+        cluster_.isolate(2);
+      }
+      ++lost;
+      return true;
+    };
+    const auto file = download(cluster_, 1);
+    cluster_.intercept = {};
     return warnings_of(file);
   };
   const auto lacks_node_2 = ElementsAre(HasSubstr("only node 2 had"));
-  EXPECT_THAT(warnings_after(20s, NodeId(2)), IsEmpty());
-  EXPECT_THAT(warnings_after(20s, NodeId(3)), lacks_node_2);
-  EXPECT_THAT(warnings_after(70s, NodeId(2)), IsEmpty()) << "and no piece takes 60 s";
-  EXPECT_THAT(warnings_after(70s, NodeId(2), false), lacks_node_2) << "the request may be lost";
+  EXPECT_THAT(warnings_after(4), IsEmpty());
+  EXPECT_THAT(warnings_after(100), lacks_node_2);
+  EXPECT_EQ(lost, 5);
+  EXPECT_THAT(warnings_after(100, true), lacks_node_2);
+  EXPECT_EQ(lost, 1);
+}
+
+TEST_F(Backups, AskALeaderlessReplicaAgainAfterItsLinkHasReconnected) {
+  run(cluster_, 1, {"SELECT fast", "SET k v"});
+  std::optional<Instant> lost_at;
+  cluster_.intercept = [&](const Query& query) {
+    const bool is_first = !lost_at && asks_node_2_for_page(query);
+    lost_at = is_first ? cluster_.now().mono : lost_at;
+    return is_first;
+  };
+  int changes = 0;
+  const auto file = download(cluster_, 1, ConnId(), [&] {
+    if (lost_at && changes == 0) {
+      ++changes;
+      cluster_.cut(1, 2);
+      cluster_.node(1).node->peer_down(NodeId(2), cluster_.now());
+    } else if (changes == 1 && cluster_.now().mono > *lost_at + 300ms) {
+      ++changes;
+      cluster_.heal();
+    }
+  });
+  cluster_.intercept = {};
+  EXPECT_EQ(changes, 2);
+  EXPECT_THAT(warnings_of(file), IsEmpty());
 }
 
 TEST_F(Backups, RestoredLeaderlessKeysServeSessionsRefillAndStayDeleted) {
