@@ -22,20 +22,31 @@ namespace {
 namespace asio = boost::asio;
 using asio::ip::tcp;
 
+constexpr ByteView kHello[] = {"HELLO", "2", "SETNAME", "kvorum"};
 constexpr ByteView kGet[] = {"GET", "k"};
 constexpr ByteView kSet[] = {"SET", "k", "v"};
+
+std::string encoded(std::span<const ByteView> args) {
+  Bytes out;
+  wire::append_request(args, out);
+  return out;
+}
 
 // A node that plays one script per accepted connection, in order, and then closes its door.
 class FakeNode {
  public:
   using Script = std::function<void(tcp::socket&)>;
 
-  explicit FakeNode(std::vector<Script> scripts)
+  explicit FakeNode(std::vector<Script> scripts, std::string hello_reply = "*1\r\n$1\r\nx\r\n")
       : door_(io_, tcp::endpoint(asio::ip::make_address("127.0.0.1"), 0)),
         port_(door_.local_endpoint().port()),
-        thread_([this, scripts = std::move(scripts)] {
+        thread_([this, scripts = std::move(scripts), hello_reply = std::move(hello_reply)] {
           for (const auto& script : scripts) {
             auto socket = door_.accept();
+            std::string hello(encoded(kHello).size(), '\0');
+            asio::read(socket, asio::buffer(hello));
+            EXPECT_EQ(hello, encoded(kHello));
+            asio::write(socket, asio::buffer(hello_reply));
             script(socket);
           }
           door_.close();
@@ -62,12 +73,6 @@ FakeNode::Script answer(std::string request, std::string reply) {
   };
 }
 
-std::string encoded(std::span<const ByteView> args) {
-  Bytes out;
-  wire::append_request(args, out);
-  return out;
-}
-
 Endpoint closed_port() {
   asio::io_context io;
   tcp::acceptor door(io, tcp::endpoint(asio::ip::make_address("127.0.0.1"), 0));
@@ -90,6 +95,29 @@ TEST(Client, GetsTheReplyHoweverItIsCut) {
   const auto reply = client.call(kGet, Repeat::kHarmless);
   ASSERT_TRUE(reply) << reply.error().detail;
   EXPECT_EQ(reply->text, "abc");
+}
+
+TEST(Client, IgnoresAFailedHello) {
+  for (const auto* error : {"-NOAUTH no\r\n", "-ERR unknown command\r\n", "-ERR other\r\n"}) {
+    FakeNode node({answer(encoded(kGet), "$1\r\na\r\n")}, error);
+    Client client({.endpoints = {node.endpoint()}});
+    EXPECT_EQ(client.call(kGet, Repeat::kHarmless).value_or(wire::Reply()).text, "a") << error;
+  }
+}
+
+TEST(Client, ReturnsTheErrorWithWhichAConnectionIsRefused) {
+  FakeNode full({answer(encoded(kSet), "")}, "-ERR max number of clients reached\r\n");
+  Client client({.endpoints = {full.endpoint()}});
+  EXPECT_EQ(client.call(kSet, Repeat::kNever).value_or(wire::Reply()).text,
+            "ERR max number of clients reached");
+}
+
+TEST(Client, AWriteBehindAFailedHelloIsUnknownWithoutAReply) {
+  FakeNode dies({answer(encoded(kSet), "")}, "-ERR unknown command 'HELLO'\r\n");
+  Client client({.endpoints = {dies.endpoint()}});
+  const auto reply = client.call(kSet, Repeat::kNever);
+  ASSERT_FALSE(reply);
+  EXPECT_EQ(reply.error().code, ErrorCode::kUnknown);
 }
 
 TEST(Client, ABackgroundCallReturnsItsReply) {

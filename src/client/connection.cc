@@ -18,8 +18,10 @@
 #include "base/address.h"
 #include "client/error_reply.h"
 #include "client/failure_text.h"
+#include "client/hello_reply.h"
 #include "client/login.h"
 #include "model/login_delay.h"
+#include "model/tool_name.h"
 #include "wire/resp.h"
 
 namespace kvorum::client {
@@ -77,12 +79,26 @@ struct Connection::State {
     });
   }
 
+  // What a completed read has for the caller. A refusal of the connection precedes its end.
+  ByteView take_read(error_code& error, std::size_t count) {
+    if (error && error != asio::error::operation_aborted) {
+      if (refusal = hello_reply.take_refusal(); !refusal.empty()) {
+        error.clear();
+        return refusal;
+      }
+    }
+    return hello_reply.skip(ByteView(chunk.data(), count));
+  }
+
   Endpoint endpoint;
   asio::io_context io{1};
   tcp::socket socket;
   std::optional<asio::ssl::context> trust;
   std::optional<asio::ssl::stream<tcp::socket&>> tls;
   wire::ReplyParser parser;
+  bool sends_hello = false;  // ahead of the next request
+  HelloReply hello_reply;
+  Bytes refusal;
   bool has_replied = false;
   std::array<char, kReadBytes> chunk{};
 };
@@ -96,7 +112,10 @@ const Endpoint& Connection::endpoint() const { return state_->endpoint; }
 
 Result<Connection> Connection::open(const Endpoint& endpoint, Duration timeout) {
   return open(endpoint, find_trust(), timeout).and_then([timeout](Connection connection) {
-    return connection.log_in(timeout).map([&connection] { return std::move(connection); });
+    return connection.log_in(timeout).map([&connection] {
+      connection.state_->sends_hello = true;
+      return std::move(connection);
+    });
   });
 }
 
@@ -208,6 +227,12 @@ Result<void> Connection::log_in(Duration timeout) {
 }
 
 Result<void> Connection::send(ByteView bytes, Duration timeout) {
+  Bytes with_hello;
+  if (std::exchange(state_->sends_hello, false)) {
+    wire::append_request(kToolHello, with_hello);
+    bytes = with_hello.append(bytes);
+    state_->hello_reply.expect();
+  }
   error_code error;
   std::size_t sent = 0;
   state_->on_stream([&](auto& stream) {
@@ -253,28 +278,35 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
     std::size_t count = 0;
     state_->start_read(error, count);
     const bool in_time = state_->run(deadline - std::chrono::steady_clock::now());
+    const auto bytes = in_time ? state_->take_read(error, count) : ByteView();
     if (!in_time || error) {
       return state_->broken(in_time, error, "reading from");
     }
-    state_->parser.feed(ByteView(state_->chunk.data(), count));
+    state_->parser.feed(bytes);
   }
 }
 
 Result<ByteView> Connection::receive_bytes(Duration timeout) {
-  error_code error;
-  std::size_t count = 0;
-  state_->start_read(error, count);
-  state_->io.restart();
-  state_->io.run_for(timeout);
-  while (!state_->io.stopped()) {  // TLS may begin another read after a cancelled one
-    error_code ignored;
-    state_->socket.cancel(ignored);
-    state_->io.poll();
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (true) {
+    error_code error;
+    std::size_t count = 0;
+    state_->start_read(error, count);
+    state_->io.restart();
+    state_->io.run_for(deadline - std::chrono::steady_clock::now());
+    while (!state_->io.stopped()) {  // TLS may begin another read after a cancelled one
+      error_code ignored;
+      state_->socket.cancel(ignored);
+      state_->io.poll();
+    }
+    const auto bytes = state_->take_read(error, count);
+    if (error && error != asio::error::operation_aborted) {
+      return state_->broken(true, error, "reading from");
+    }
+    if (!bytes.empty() || count == 0) {
+      return bytes;
+    }
   }
-  if (error && error != asio::error::operation_aborted) {
-    return state_->broken(true, error, "reading from");
-  }
-  return ByteView(state_->chunk.data(), count);
 }
 
 bool Connection::alive() {

@@ -28,7 +28,8 @@ std::string to_string(const Endpoint& endpoint);
 class Connection final : public Transport {
  public:
   // With TLS and a login, where the environment says so (login.h). The login may take longer
-  // than `timeout`, because a node delays it after wrong passwords.
+  // than `timeout`, because a node delays it after wrong passwords. The first request carries the
+  // tools' client name (model/tool_name.h).
   static Result<Connection> open(const Endpoint& endpoint, Duration timeout);
   // With this TLS configuration, if any, and without a login.
   static Result<Connection> open(const Endpoint& endpoint, const std::optional<Trust>& trust,

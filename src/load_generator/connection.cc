@@ -151,7 +151,8 @@ void Connection::greet(ByteView bytes, Instant now) {
   std::string refusal;
   const auto on_reply = [this, &refusal](ReplyScanner::What what, ByteView text) {
     ++greetings_;
-    if (what == ReplyScanner::What::kError && refusal.empty()) {
+    const bool may_fail = prelude_.last_may_fail && greetings_ == prelude_.count;
+    if (what == ReplyScanner::What::kError && !may_fail && refusal.empty()) {
       refusal = text;
     }
   };

@@ -26,6 +26,7 @@ struct Target {
 struct Prelude {
   Bytes requests;
   std::size_t count = 0;
+  bool last_may_fail = false;
 };
 
 // The monotonic time line.

@@ -17,6 +17,7 @@
 
 #include "client/login.h"
 #include "load_generator/worker.h"
+#include "model/tool_name.h"
 #include "wire/resp.h"
 
 namespace kvorum::load {
@@ -77,6 +78,11 @@ Prelude prelude_of(const Options& options, const std::optional<client::Login>& l
   }
   if (!options.write_level.empty()) {
     add({"KV.LEVEL", "write", options.write_level});
+  }
+  if (!options.redis) {
+    wire::append_request(kToolHello, prelude.requests);
+    ++prelude.count;
+    prelude.last_may_fail = true;
   }
   return prelude;
 }

@@ -85,6 +85,15 @@ class Connection:
         return reply
 
 
+def read_raw(file):
+    """The bytes of one request or reply."""
+    line = file.readline()
+    count = int(line[1:]) if line[:1] in (b"$", b"*") else -1
+    if line[:1] == b"$" and count >= 0:
+        return line + file.read(count + 2)
+    return line + b"".join(read_raw(file) for _ in range(count))
+
+
 def encode(*args):
     out = [b"*%d\r\n" % len(args)]
     for arg in args:

@@ -11,22 +11,13 @@ import subprocess
 import threading
 import unittest
 
-from harness import BINARY, Cluster, Connection, encode, free_base_port, run, wait_for
+from harness import BINARY, Cluster, Connection, encode, free_base_port, read_raw, run, wait_for
 from redis_source import LIBRARY, NEWER_PROGRAM, Redis, differences, fill, send_all
 
 
 def rdb_file(records, version=b"0010"):
     """Without a checksum, as with `rdbchecksum no`."""
     return b"REDIS" + version + records + b"\xff" + bytes(8)
-
-
-def read_raw(file):
-    """The bytes of one request or reply."""
-    line = file.readline()
-    count = int(line[1:]) if line[:1] in (b"$", b"*") else -1
-    if line[:1] == b"$" and count >= 0:
-        return line + file.read(count + 2)
-    return line + b"".join(read_raw(file) for _ in range(count))
 
 
 class ImportTest(unittest.TestCase):

@@ -3,9 +3,10 @@ return of each region."""
 # Test group: processes
 
 import re
+import subprocess
 import unittest
 
-from harness import Connection, RespError, wait_for
+from harness import BINARY, Connection, RespError, wait_for
 from sentinel_harness import NODES, SentinelCluster, Writer, others
 
 ZONES = {1: "eu", 2: "us", 3: "ap"}
@@ -84,15 +85,22 @@ class ZoneNames(unittest.TestCase):
         with self.assertRaisesRegex(RespError, "Sentinel's names of zones"):
             self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "mymaster.eu")
 
-    def test_a_stand_in_closes_a_blocked_client(self):
+    def test_a_stand_in_closes_a_blocked_client_but_no_tool(self):
         wait_for(lambda: self.cluster.primary() == 1, "the preferred zone", RETURN_SECONDS)
         self.cluster.crash(1)
         wait_for(lambda: self.cluster.primary(others(1)) == 2, "the stand-in")
+        tool = self.enterContext(subprocess.Popen(
+            [BINARY, "cli", "-p", str(self.cluster.port(2))],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(tool.kill)
+        print("CLIENT ID", file=tool.stdin, flush=True)
+        first_id = tool.stdout.readline()
         with self.cluster.connect(2, timeout=2 * RETURN_SECONDS) as worker:
             self.cluster.revive(1)
             with self.assertRaisesRegex(OSError, "connection closed"):
                 worker.ask("BLPOP", "jobs", 0)
         self.assertEqual(self.cluster.primary(), 1)
+        self.assertEqual(tool.communicate("CLIENT ID\n", RETURN_SECONDS)[0], first_id)
 
     def test_applications_return_to_their_region(self):
         homes = {"mymaster": 1, **{f"mymaster.{zone}": node for node, zone in ZONES.items()}}

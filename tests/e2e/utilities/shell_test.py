@@ -12,7 +12,7 @@ import threading
 import unittest
 
 from utilities.command_line_test import read_until
-from harness import BINARY, ClusterTest, run, wait_for
+from harness import BINARY, ClusterTest, read_raw, run, wait_for
 
 FAST = "SELECT fast\n"
 
@@ -69,9 +69,10 @@ class DroppingProxy:
     def serve(self):
         client, _ = self.door.accept()
         with client, socket.create_connection(("127.0.0.1", self.to)) as node:
-            while data := client.recv(1 << 16):
+            requests, replies = client.makefile("rb"), node.makefile("rb")
+            while data := read_raw(requests):
                 node.sendall(data)
-                reply = node.recv(1 << 16)
+                reply = read_raw(replies)
                 if self.marker in data:
                     self.dropped = True
                     self.door.close()

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "commands/command_table.h"
 #include "node/base/auth/module.h"
 #include "node/base/cluster/test_metadata.h"
 #include "node/base/session/immediate.h"
@@ -182,6 +183,20 @@ TEST_F(ZoneTest, AStandInClosesItsNewConnectionsOutsideTransactions) {
   in_transaction.transaction = {};
   run(100ms);
   EXPECT_THAT(connections.closed, ElementsAre(idle, in_transaction.id));
+}
+
+TEST_F(ZoneTest, AStandInKeepsToolsAndAdministrativeWork) {
+  ask_for_primary();
+  lose_eu();
+  const auto application = open_session().id;
+  open_session().name = "kvorum";
+  auto& other = open_session();
+  other.client.last_command = find_command("replconf");
+  regain_eu(40s);
+  EXPECT_THAT(connections.closed, ElementsAre(application));
+  other.client.last_command = find_command("get");
+  run(100ms);
+  EXPECT_THAT(connections.closed, ElementsAre(application, other.id));
 }
 
 TEST_F(ZoneTest, AStandInAnswersWhatItHasBegunAndRunsNothingLater) {

@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "model/tool_name.h"
 #include "node/base/session/connection_state.h"
 
 namespace kvorum::node {
@@ -28,6 +29,12 @@ class CloseGate final : public Request {
  private:
   Connections& connections_;
 };
+
+// kvorum's tools, and others while they run administrative commands, as redis-cli --rdb does.
+bool is_operator_tool(const Session& session) {
+  const auto* const last = session.client.last_command;
+  return session.name == kToolClientName || (last != nullptr && last->has(cmd::kAdmin));
+}
 
 }  // namespace
 
@@ -71,7 +78,7 @@ void StandIn::follow_names() {
 void StandIn::select_clients(const Term& term) {
   const auto data_port = fmt::format(":{}", runtime_.options().resp_port);
   const auto clients = sessions_.select([&](const Session& one) {
-    return one.since >= term.began &&
+    return one.since >= term.began && one.name != kToolClientName &&
            sessions_.connections().socket(one.id).local_address.ends_with(data_port);
   });
   for (const auto* session : clients) {
@@ -92,7 +99,7 @@ void StandIn::close(Session& session, Instant& deadline) {
   if (first != nullptr && first->is_blocking() && first->is_blocked()) {
     first->unblock(Error{ErrorCode::kNoLeader, {}});
   } else if (deadline != Instant::max() && (first == nullptr || now >= deadline) &&
-             !has_unsettled_state(session) && session.settings == 0) {
+             !has_unsettled_state(session) && session.settings == 0 && !is_operator_tool(session)) {
     deadline = Instant::max();
     pipeline_.enqueue(session, {std::make_unique<CloseGate>(sessions_.connections()), now}, {});
   }
