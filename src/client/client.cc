@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "base/check.h"
@@ -83,7 +84,8 @@ Result<void> Client::connect() {
   return tl::unexpected(std::move(last));
 }
 
-Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat) {
+Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, bool blocks) {
+  const Duration timeout = blocks ? std::chrono::years(1) : options_.request_timeout;
   Bytes request;
   wire::append_request(args, request);
   Error last;
@@ -107,7 +109,7 @@ Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat) 
     } else {
       repeated_ = sent_before;
       sent_before = true;
-      auto reply = connection_->receive(options_.request_timeout);
+      auto reply = connection_->receive(timeout);
       if (reply) {
         return reply;
       }

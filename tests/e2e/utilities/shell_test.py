@@ -179,6 +179,21 @@ class Words(ShellTest):
                                      "line 6: (error) ERR usage: bcast text"])
         self.assertIn("no node '9'", err[-1])
 
+    def test_blocking_commands_wait_for_data(self):
+        self.cluster.ask(1, "XGROUP", "CREATE", "events", "group", "$", "MKSTREAM")
+        for command, push in (("BLPOP jobs 0", "RPUSH jobs awaited"),
+                              ("BLMOVE jobs taken LEFT LEFT 100", "RPUSH jobs awaited"),
+                              ("XREADGROUP GROUP group one BLOCK 0 STREAMS events >",
+                               "XADD events * field awaited")):
+            shell = Shell("-p", self.cluster.port(1))
+            shell.type(command)
+            wait_for(lambda: "blocked_clients:1" in self.cluster.ask(1, "INFO", "clients"), command)
+            self.cluster.ask(2, *push.split())
+            code, out, _ = shell.end()
+            self.assertEqual(code, 0)
+            self.assertIn("awaited", "".join(out))
+        self.cluster.ask(1, "DEL", "events", "taken")
+
     def test_json_is_one_value_a_line(self):
         _, out, _ = self.cli(1, "insert k 1\ninsert k 1\nshow-all\nput k\ndelay 1\nget none\n"
                                 "send 1 hi\n", "--json")

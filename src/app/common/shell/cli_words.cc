@@ -112,10 +112,17 @@ bool is_numbered(std::span<const ByteView> args) {
   return spec != nullptr && spec->handler == Handler::kKvOnce;
 }
 
+bool is_blocking(std::span<const ByteView> args) {
+  const auto* spec = innermost(args);
+  return spec != nullptr && spec->has(cmd::kBlocking) &&
+         (spec->group != cmd::Group::kStream ||
+          std::ranges::any_of(args, [](ByteView word) { return same_word(word, "BLOCK"); }));
+}
+
 bool is_key_write(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
   return spec != nullptr && spec->handler == Handler::kData && spec->has(cmd::kWrite) &&
-         cmd::fixed_keys(spec->keys).first != 0;
+         cmd::fixed_keys(spec->keys).first != 0 && !is_blocking(args);
 }
 
 std::vector<ByteView> numbered(std::span<const ByteView> args, ByteView id, ByteView seq) {

@@ -17,6 +17,9 @@ bool is_repeatable(std::span<const ByteView> args);
 // Whether it carries a request id of its own (KV.ONCE).
 bool is_numbered(std::span<const ByteView> args);
 
+// Whether it may wait for data, which it would not under a request id.
+bool is_blocking(std::span<const ByteView> args);
+
 // Whether it writes keys and may go under a request id. For KV.AT and KV.RECEIPT what they wrap
 // counts.
 bool is_key_write(std::span<const ByteView> args);
