@@ -1,7 +1,6 @@
 #include "client/client.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "base/check.h"
@@ -84,8 +83,7 @@ Result<void> Client::connect() {
   return tl::unexpected(std::move(last));
 }
 
-Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, bool blocks) {
-  const Duration timeout = blocks ? std::chrono::years(1) : options_.request_timeout;
+Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, Duration blocking) {
   Bytes request;
   wire::append_request(args, request);
   Error last;
@@ -109,7 +107,7 @@ Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, 
     } else {
       repeated_ = sent_before;
       sent_before = true;
-      auto reply = connection_->receive(timeout);
+      auto reply = connection_->receive(options_.request_timeout + blocking);
       if (reply) {
         return reply;
       }

@@ -39,8 +39,8 @@ class Client {
   // whole is sent to the next node; one that was sent is repeated once, if it may be. Errors:
   // kUnknown, a write was sent and no reply came: it may have taken effect, now or later; kIo:
   // nothing was done, and no node answers; kLoginRefused: nothing was done, and the certificate,
-  // user or password is wrong. A request that blocks has no timeout.
-  Result<wire::Reply> call(std::span<const ByteView> args, Repeat repeat, bool blocks = false);
+  // user or password is wrong. `blocking` is added to the request's timeout.
+  Result<wire::Reply> call(std::span<const ByteView> args, Repeat repeat, Duration blocking = {});
   // Whether the last call sent its request whole a second time.
   bool repeated() const { return repeated_; }
 

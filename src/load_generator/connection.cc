@@ -151,7 +151,8 @@ void Connection::greet(ByteView bytes, Instant now) {
   std::string refusal;
   const auto on_reply = [this, &refusal](ReplyScanner::What what, ByteView text) {
     ++greetings_;
-    const bool may_fail = prelude_.last_may_fail && greetings_ == prelude_.count;
+    const bool may_fail = prelude_.last_may_fail && greetings_ == prelude_.count &&
+                          !text.starts_with("ERR max number");
     if (what == ReplyScanner::What::kError && !may_fail && refusal.empty()) {
       refusal = text;
     }

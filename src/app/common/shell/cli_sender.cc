@@ -269,7 +269,7 @@ Result<wire::Reply> CliSender::call(std::span<const ByteView> args, client::Repe
                                     bool is_users) {
   const auto connections = client_.connections();
   const auto before = client_.endpoint();
-  auto reply = client_.call(args, repeat, !in_transaction() && is_blocking(args));
+  auto reply = client_.call(args, repeat, in_transaction() ? Duration() : blocking_time(args));
   tell_move(connections, before, is_users && client_.repeated());
   return reply;
 }

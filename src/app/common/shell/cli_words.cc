@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
+#include <cstdlib>
 
 #include "app/common/shell/shell_words.h"
 #include "base/ascii.h"
@@ -112,17 +114,32 @@ bool is_numbered(std::span<const ByteView> args) {
   return spec != nullptr && spec->handler == Handler::kKvOnce;
 }
 
-bool is_blocking(std::span<const ByteView> args) {
+Duration blocking_time(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
-  return spec != nullptr && spec->has(cmd::kBlocking) &&
-         (spec->group != cmd::Group::kStream ||
-          std::ranges::any_of(args, [](ByteView word) { return same_word(word, "BLOCK"); }));
+  const auto command = node::unwrapped(args);
+  if (spec == nullptr || !spec->has(cmd::kBlocking)) {
+    return {};
+  }
+  const bool is_stream = spec->group == cmd::Group::kStream;
+  const auto block =
+      std::ranges::find_if(command, [](auto word) { return same_word(word, "BLOCK"); });
+  const auto position = is_stream ? static_cast<std::size_t>(block - command.begin()) + 1
+                        : spec->has(cmd::kMovableKeys) ? 1
+                                                       : command.size() - 1;
+  if (position >= command.size()) {
+    return {};
+  }
+  using Seconds = std::chrono::duration<double>;
+  constexpr Seconds kUnlimited = std::chrono::years(1);
+  const Seconds time(std::strtod(std::string(command[position]).c_str(), nullptr) /
+                     (is_stream ? 1000 : 1));
+  return std::chrono::ceil<Duration>(time > 0s && time < kUnlimited ? time : kUnlimited);
 }
 
 bool is_key_write(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
   return spec != nullptr && spec->handler == Handler::kData && spec->has(cmd::kWrite) &&
-         cmd::fixed_keys(spec->keys).first != 0 && !is_blocking(args);
+         cmd::fixed_keys(spec->keys).first != 0 && blocking_time(args) == Duration();
 }
 
 std::vector<ByteView> numbered(std::span<const ByteView> args, ByteView id, ByteView seq) {

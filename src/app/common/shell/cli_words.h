@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/time.h"
 
 namespace kvorum::app {
 
@@ -17,8 +18,8 @@ bool is_repeatable(std::span<const ByteView> args);
 // Whether it carries a request id of its own (KV.ONCE).
 bool is_numbered(std::span<const ByteView> args);
 
-// Whether it may wait for data, which it would not under a request id.
-bool is_blocking(std::span<const ByteView> args);
+// How long it may wait for data, which it would not do under a request id. Zero if it never waits.
+Duration blocking_time(std::span<const ByteView> args);
 
 // Whether it writes keys and may go under a request id. For KV.AT and KV.RECEIPT what they wrap
 // counts.

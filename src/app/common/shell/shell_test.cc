@@ -130,6 +130,19 @@ TEST(ShellWords, HelpAndCompletionKnowThem) {
   EXPECT_EQ(complete("put k lin"), Offered{});
 }
 
+TEST(Numbered, BlockingCommandsWaitForTheirOwnTimeout) {
+  using Args = std::vector<ByteView>;
+  EXPECT_EQ(blocking_time(Args{"blpop", "a", "b", "1.5"}), 1500ms);
+  EXPECT_EQ(blocking_time(Args{"kv.at", "lease", "blmpop", "2", "1", "a", "left"}), 2s);
+  EXPECT_EQ(blocking_time(Args{"xread", "block", "250", "streams", "a", "0"}), 250ms);
+  EXPECT_GT(blocking_time(Args{"bzpopmin", "a", "0"}), std::chrono::hours(24));
+  for (const auto& args : {Args{"xread", "streams", "a", "0"}, Args{"xread", "block"},
+                           Args{"blmpop"}, Args{"lpop", "a", "1"}}) {
+    EXPECT_EQ(blocking_time(args), Duration());
+  }
+  EXPECT_FALSE(is_key_write(Args{"blpop", "a", "0"}));
+}
+
 TEST(Numbered, TheIdStandsRightBeforeTheCommand) {
   using Args = std::vector<ByteView>;
   EXPECT_EQ(numbered(Args{"APPEND", "k", "v"}, "7", "1"),

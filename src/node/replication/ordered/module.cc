@@ -29,7 +29,7 @@ OrderedModule::OrderedModule(const Deps& deps)
                     groups, deps.cluster.peer_health,
                     std::bind_front(&LeaderBalancer::choose_successor, &balancer)}),
       balancer({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
-                reconfigurer, groups, deps.cluster.peer_health, deps.disk.queue()}),
+                reconfigurer, groups, deps.cluster.peer_health, deps.disk}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine,
                   balancer, groups}),

@@ -174,7 +174,7 @@ std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, con
   group.is_pinned = tenures_.at(partition.id()).is_pinned();
   group.balances_counts = group.balances_counts && balances_counts;
   // A full leader would refuse the scripts of all nodes. Unlike a blocked one, it can still vote.
-  const bool is_blocked = deps_.disk.is_blocked() && !KVORUM_MUTANT(kStalledLeaderStays);
+  const bool is_blocked = deps_.disk.queue().is_blocked() && !KVORUM_MUTANT(kStalledLeaderStays);
   group.has_blocked_disk = is_blocked || deps_.disk.is_low();
   const auto peers = partition.raft().progress();
   for (auto& voter : group.voters) {
@@ -184,7 +184,7 @@ std::optional<LeaderMove> LeaderBalancer::choose(const Partition& partition, con
       voter.eligibility = eligibility(partition, *peer);
     }
     // Before the alarm, the usual waits apply, or leaders would circulate among busy disks.
-    if (group.has_blocked_disk && !deps_.disk.is_stalled() &&
+    if (group.has_blocked_disk && !deps_.disk.queue().is_stalled() &&
         voter.eligibility < Eligibility::kForCount) {
       voter.eligibility = Eligibility::kNone;
     }
@@ -237,7 +237,7 @@ void LeaderBalancer::transfer(Partition& partition, LeaderMove move) {
     partition.mutable_raft().transfer(move.target, now);
   };
   // The work that holds the lock may be waiting for the disk.
-  if (partition.is_locked() && move.reason != LeaderMove::Reason::kDisk) {
+  if (partition.is_locked() && !deps_.disk.queue().is_blocked()) {
     partition.when_idle(Partition::IdleAction::kBalance, begin);
   } else {
     begin();

@@ -9,7 +9,7 @@
 #include "node/base/cluster/membership.h"
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/peer_health.h"
-#include "node/base/resources/disk_queue.h"
+#include "node/base/resources/disk_budget.h"
 #include "node/base/runtime.h"
 #include "node/replication/ordered/group_directory.h"
 #include "node/replication/ordered/leadership/leader_choice.h"
@@ -30,7 +30,7 @@ class LeaderBalancer {
     const Reconfigurer& reconfigurer;
     const GroupDirectory& groups;
     const PeerHealth& health;
-    const DiskQueue& disk;
+    const DiskBudget& disk;
   };
 
   explicit LeaderBalancer(const Deps& deps) : deps_(deps) {}
