@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <functional>
 #include <string>
+#include <utility>
 
 #include "base/prng.h"
 #include "base/test_size.h"
@@ -190,6 +191,16 @@ TEST(LifetimesModel, ACollectionCanReorderWritesWithinTheClockSkew) {
 TEST(LifetimesModel, StringsMixWithSketchesAndCollections) {
   EXPECT_EQ(search("setex 3, incr, pfadd, sadd, del, expire 2, expire 6", acts_locally_like_redis),
             "");
+}
+
+TEST(LifetimesModel, AnExpiredMemberCountsNeitherBeforeNorAfterAWrite) {
+  const std::string merged = "a sadd, a expire 2, -, c sadd, c > a";
+  for (const auto& [write, wanted] :
+       {std::pair("-", "1"), {"a expire 2", "1 until 8"}, {"a sadd", "2"}}) {
+    const Steps steps = test::steps_of(merged + ", " + write);
+    EXPECT_EQ(violation_in(steps, {}, acts_locally_like_redis), "");
+    EXPECT_EQ(test::to_text(Timeline({}, steps).healed()), wanted) << write;
+  }
 }
 
 TEST(LifetimesModel, EntriesOfEarlierReleasesMixWithLifetimes) {

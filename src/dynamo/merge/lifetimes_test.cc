@@ -111,9 +111,8 @@ TEST(MergeLifetimes, ANewCounterInheritsNoUncollectedTtl) {
   EXPECT_EQ(healed("a setex 3, -, -, sync, a del, b incr"), "1");
 }
 
-// docs/known-issues.md
-TEST(MergeLifetimes, ACollectionHasOneDeadline) {
-  EXPECT_EQ(healed("b sadd, b expire 2, -, a sadd, a expire 5"), "2 until 10");
+TEST(MergeLifetimes, AnExpiredMemberDoesNotJoinANewCollection) {
+  EXPECT_EQ(healed("b sadd, b expire 2, -, a sadd, a expire 5"), "1 until 10");
 }
 
 TEST(MergeLifetimes, WindowsDoNotGrowACounterWhileAReplicaIsDown) {

@@ -33,6 +33,7 @@ std::optional<Timeline::Shown> shown_at(const MergeRecord& record, WallMs now) {
   if (!record.exists(now)) {
     return std::nullopt;
   }
+  record.read_at(now);
   auto value = static_cast<std::int64_t>(record.size());
   if (record.type() == ValueType::kString) {
     const ElementValue string = record.find({}, now).value();
