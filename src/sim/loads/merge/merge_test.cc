@@ -111,11 +111,10 @@ TEST(MergeHistoryTest, AnIncrementThatSurvivesADeleteKeepsItsExpiryTime) {
   EXPECT_EQ(broken_with(kCounter, std::nullopt), "an increment ends with its lifetime");
 }
 
-// The sums over the first seeds, which must all pass. It stops early once `until` is counted.
-std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView settings,
-                                               const std::string& until = "") {
+// The sums over the first seeds, which must all pass.
+std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView settings) {
   std::map<std::string, std::uint64_t> counts;
-  for (std::uint64_t seed = 1; seed <= seeds && counts[until] == 0; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     auto options = draw(seed);
     for (const auto word : split_words(settings)) {
       EXPECT_TRUE(set(options, word)) << word;
@@ -140,15 +139,13 @@ TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
   EXPECT_EQ(counts["leaderless requests"], 0U);
 }
 
-// It takes a write on one side of a cut, after a TTL has ended on the other.
+// It takes a write on one replica, after a TTL has ended on another. Only a set from before the
+// upgrade hides entries by their timestamps. In a newer one, each member has its own deadline.
 TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   SKIP_UNLESS_LONG_RUN();
-  const std::string state = "merge records with expired entries";
-  auto counts = run_seeds(100,
-                          "load=merge faults_end_ms=8000 merge_operations=2000 merge_clients=10 "
-                          "merge_round_ms=150 cut_ms=300",
-                          state);
-  EXPECT_GT(counts[state], 0U);
+  auto before_upgrade = run_seeds(2, "corner=merged-sets upgrade_ms=60000");
+  EXPECT_GT(before_upgrade["merge records with expired entries"], 0U);
+  EXPECT_GT(run_seeds(1, "corner=merged-sets")["merge records with several deadlines"], 0U);
 }
 
 // A node is destroyed and removed by force, and an acknowledged write is lost.
