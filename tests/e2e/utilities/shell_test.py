@@ -414,7 +414,7 @@ class LearnedMembers(ShellTest):
     def test_a_write_whose_reply_was_lost_takes_effect_once(self):
         for keyspace, write, expected in (("main", "APPEND", ["(integer) 1", '"x"']),
                                           ("fast", "SET", ['"x"'])):
-            proxy = DroppingProxy(self.cluster.port(2), write.encode())
+            proxy = DroppingProxy(self.cluster.port(2), f"{write}\r\n".encode())
             shell = Shell("-p", proxy.port, "-n", keyspace, "--level", "quorum")
             shell.type(f"{write} k x\nget k")
             _, out, err = shell.end()

@@ -2,6 +2,7 @@
 #include "node/base/version.h"
 #include "node/features/backup/checker.h"
 #include "node/features/backup/messages.h"
+#include "node/features/backup/source.h"
 #include "node/features/forwarding/lane_window.h"
 #include "node/tests/forwarding_fixture.h"
 
@@ -17,8 +18,11 @@ constexpr std::size_t kValues = 24;
 class DistantTransfers : public ForwardingFixture {
  protected:
   void SetUp() override {}
-  void start_filled() {
-    start(4, [](Options& options) { options.faults = true; });
+  void start_filled(Duration request_timeout = Options().request_timeout) {
+    start(4, [request_timeout](Options& options) {
+      options.faults = true;
+      options.request_timeout = request_timeout;
+    });
     place();
     origin = outsider(1);
     auto writer = plain(leader(1));
@@ -107,7 +111,8 @@ TEST_F(DistantTransfers, ASourceStopsAtTheWindowAndItsRestartFailsTheBackup) {
 
 TEST_F(DistantTransfers, LeaderlessPagesHaveEachKeyOnceAndWaitOnceForASilentReplica) {
   constexpr std::size_t kPagedKeys = 400;
-  start_filled();
+  constexpr Duration kTimeout = 2s;
+  start_filled(kTimeout);
   ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE CREATE paged leaderless partitions=2 n=4"), "OK");
   TestClient writer(*cluster, origin, "paged");
   for (std::size_t i = 0; i < kPagedKeys; ++i) {
@@ -118,7 +123,8 @@ TEST_F(DistantTransfers, LeaderlessPagesHaveEachKeyOnceAndWaitOnceForASilentRepl
   EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys); }), 20);
   intercept(BackupMessage::Type::kReadPage,
             [silent = NodeId(leader(1))](const Query& query) { return query.to == silent; });
-  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 1); }), 20 + 5s / kRoundTrip);
+  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 1); }),
+            20 + BackupSource::kMaxReadAttempts * kTimeout / kRoundTrip);
 }
 
 TEST_F(DistantTransfers, ARepairTakesFewRoundTripsAndSurvivesALoss) {
