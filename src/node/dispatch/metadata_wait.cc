@@ -36,16 +36,16 @@ RequestPtr MetadataWait::for_script(const Session& session, const Invocation& ca
   if ((!is_function && !command.starts_with("evalsha")) || scripts_.knows(args[1], is_function)) {
     return nullptr;
   }
-  // Without a leader, the client gets NOSCRIPT at once, and can send the text.
-  const auto needs_round = [this, arrived] {
-    return partitions_.group0().raft().leader() != NodeId() && !is_current(arrived);
-  };
-  if (session.queue.empty() && !needs_round()) {
+  if (session.queue.empty() && is_current(arrived)) {
     return nullptr;
   }
-  return gate_.hold(call.args(), {}, [this, needs_round, conn = session.id, arrived] {
-    return needs_round() && !has_caught_up(conn, arrived);
-  });
+  // If group 0 stays without a leader, the client can still send a script's text.
+  return gate_.hold(
+      call.args(),
+      [this, is_function] {
+        return is_function ? cluster_.health.no_leader() : Error{ErrorCode::kNoScript, {}};
+      },
+      [this, conn = session.id, arrived] { return !has_caught_up(conn, arrived); });
 }
 
 bool MetadataWait::is_current(Instant arrived) const {

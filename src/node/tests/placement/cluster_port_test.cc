@@ -116,6 +116,27 @@ TEST_F(ClusterPortTest, OnlyThisPortRefusesScriptsWithTheFlagNoCluster) {
   EXPECT_THAT(cluster->replies(1, conn).back(), HasSubstr(sha1_hex(text)));
 }
 
+TEST_F(ClusterPortTest, ARestartedNodeFindsTheCodeThatItHasMissed) {
+  start({1});
+  const std::string library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
+  const auto first_reply = [this](const std::vector<std::string>& load,
+                                  const std::vector<std::string>& call) {
+    cluster->crash(3);
+    cluster->run_for(5s);
+    const auto loader = cluster->connect(1);
+    cluster->send(1, loader, load);
+    cluster->run_for(2s);
+    cluster->start(3, false);
+    const auto conn = cluster->connect(3, Door::kCluster);
+    cluster->send(3, conn, call);
+    const auto& replies = cluster->replies(3, conn);
+    return cluster->run_until([&] { return !replies.empty(); }) ? replies[0] : "no reply";
+  };
+  EXPECT_EQ(first_reply({"FUNCTION", "LOAD", library}, {"FCALL", "f", "0"}), "1");
+  EXPECT_EQ(first_reply({"SCRIPT", "LOAD", "return 2"}, {"EVALSHA", sha1_hex("return 2"), "0"}),
+            "2");
+}
+
 TEST_F(ClusterPortTest, TheFlagNoClusterAppliesToAScriptThatIsStillOnItsWay) {
   start({1});
   using Lines = std::vector<std::vector<std::string>>;
