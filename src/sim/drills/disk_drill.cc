@@ -95,8 +95,9 @@ class DiskDrill {
                                 {"MULTI"},
                                 {"SET", "k", "v"},
                                 {"PUBLISH", "drill", "logged"},
-                                {"EXEC"},
-                                {"PUBLISH", "drill", "direct"}});
+                                {"EXEC"}});
+    // In the same pipeline, this message would join the log too.
+    caller_.await({other_}, {"PUBLISH", "drill", "direct"});
     expect(cluster_.now() - began < kAtOnce, "PUBLISH waits for no disk");
   }
 
