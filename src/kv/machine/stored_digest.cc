@@ -36,6 +36,7 @@ class ChunkDigests {
   void add(std::uint32_t number, Type type, ByteView elements) {
     const auto sums = Chunks::load(type, number, elements, false).sums;
     chunks_.push_back({sums.digest, sums.power, number});
+    difference_ += index_difference(type, number, elements);
     if (has_stream_layout(type)) {
       chunks_.back().name = static_cast<std::uint32_t>(first_names_.size());
       first_names_.emplace_back(Reader(elements).bytes());
@@ -60,11 +61,7 @@ class ChunkDigests {
     }
     large.order_.load({sequences[0]});
     large.names_.load({sequences[1]});
-    // No digest covers a sorted set's index by name. Equal powers mean equal numbers of elements.
-    if (has_scores(large.type()) && sequences[0].sums.power != sequences[1].sums.power) {
-      return false;
-    }
-    return record.done() && listed + first_names_.size() == chunks_.size() &&
+    return record.done() && listed + first_names_.size() == chunks_.size() && difference_ == 0 &&
            large.digest() == expected;
   }
 
@@ -106,6 +103,7 @@ class ChunkDigests {
 
   std::vector<Chunk> chunks_;
   std::vector<Bytes> first_names_;
+  std::uint64_t difference_ = 0;  // see index_difference()
 };
 
 std::uint64_t DigestParts::combined() const {

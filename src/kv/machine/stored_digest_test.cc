@@ -80,5 +80,32 @@ TEST_F(StoredDigests, AnOlderVersionOfAKeyOrChunkIsNoticed) {
   EXPECT_GT(replaced, 10);
 }
 
+TEST_F(StoredDigests, AnOlderScoreInTheIndexByNameIsNoticed) {
+  const auto loads = [](const Records& records) {
+    Machine machine{kTestPartition, {.chunk_bytes = 64}};
+    return std::ranges::all_of(
+        records, [&machine](const auto& one) { return machine.load_row(one.first, one.second); });
+  };
+  for (int i = 0; i < 30; ++i) {
+    write(fmt::format("zadd zset {0} member{0}", i));
+  }
+  const auto older = take_checkpoint();
+  write("zadd zset 7.5 member7 -0 member1");
+  const auto whole = take_checkpoint();
+  EXPECT_TRUE(matches(whole));
+  EXPECT_TRUE(loads(whole));
+  int replaced = 0;
+  for (const auto& [key, value] : older) {
+    auto mixed = whole;
+    if (const auto place = place_of_chunk(key);
+        place && place->number % 2 == 0 && std::exchange(mixed[key], value) != value) {
+      ++replaced;
+      EXPECT_FALSE(matches(mixed));
+      EXPECT_FALSE(loads(mixed));
+    }
+  }
+  EXPECT_GT(replaced, 0);
+}
+
 }  // namespace
 }  // namespace kvorum::kv::stored_digest_test

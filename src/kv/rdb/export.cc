@@ -47,8 +47,7 @@ Result<LoadedChunks> read_chunks(store::RowCursor& cursor, std::uint64_t id, Byt
       return fail(ErrorCode::kTooLong, "key {} is larger than half of command_memory_bytes",
                   shown(key));
     }
-    chunks[id].emplace_back(place->number,
-                            Chunks::load(*type, place->number, stored.substr(1), false));
+    chunks[id].add(*type, place->number, stored.substr(1), false);
   }
   return chunks;
 }

@@ -1,9 +1,11 @@
 #include "kv/storage/large.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 
 #include "base/check.h"
+#include "base/checksum.h"
 #include "base/mutant.h"
 #include "base/short_bytes.h"
 #include "base/work_containers.h"
@@ -109,14 +111,33 @@ void fill_in_order(const Elements& from, Chunks& target) {
   builder.flush();
 }
 
-Chunks::Branch* chunk_in(std::vector<std::pair<std::uint32_t, Chunks::Branch>>& chunks,
-                         std::uint32_t number) {
+Chunks::Branch* chunk_in(LoadedCollection::Numbered& chunks, std::uint32_t number) {
   const auto at = std::lower_bound(chunks.begin(), chunks.end(), number,
                                    [](const auto& one, std::uint32_t n) { return one.first < n; });
   return at != chunks.end() && at->first == number ? &at->second : nullptr;
 }
 
 }  // namespace
+
+std::uint64_t index_difference(Type type, std::uint32_t number, ByteView elements) {
+  const bool is_index = type == kScoreIndexChunk && number % 2 == 0;
+  std::uint64_t sum = 0;
+  for (std::size_t at = 0; (is_index || has_scores(type)) && at < elements.size();) {
+    const auto member = decode_element(type, elements, at);
+    const std::array both = {order_of(member.name),
+                             order_of(is_index ? score_in(member) : member.score)};
+    const auto bytes = std::bit_cast<std::array<char, sizeof both>>(both);
+    sum += checksum({bytes.data(), bytes.size()});
+    at = member.end;
+  }
+  return is_index ? -sum : sum;
+}
+
+const Chunks::Branch& LoadedCollection::add(Type type, std::uint32_t number, ByteView elements,
+                                            bool cold) {
+  difference += index_difference(type, number, elements);
+  return chunks.emplace_back(number, Chunks::load(type, number, elements, cold)).second;
+}
 
 Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks)
     : type_(type),
@@ -375,15 +396,16 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
     return intact ? std::optional(std::move(large)) : std::nullopt;
   }
   auto found = chunks.extract(large.id_);
-  if (found.empty()) {
+  if (found.empty() || found.mapped().difference != 0) {
     return std::nullopt;
   }
-  std::sort(found.mapped().begin(), found.mapped().end(),
+  auto& unlisted = found.mapped().chunks;
+  std::sort(unlisted.begin(), unlisted.end(),
             [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto* sequence : {&large.order_, &large.names_}) {
     std::vector<Chunks::Branch> row;
     for (auto left = reader.varint(); left > 0; --left) {
-      auto* chunk = chunk_in(found.mapped(), reader.fixed<std::uint32_t>());
+      auto* chunk = chunk_in(unlisted, reader.fixed<std::uint32_t>());
       if (chunk == nullptr || chunk->node == nullptr) {
         return std::nullopt;
       }
@@ -391,11 +413,10 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
     }
     sequence->load(std::move(row));
   }
-  auto& unlisted = found.mapped();
   std::erase_if(unlisted, [](const auto& one) { return one.second.node == nullptr; });
-  const bool whole =
-      reader.done() && (is_map(type) ? large.load_sorted(unlisted) : unlisted.empty()) &&
-      (!has_scores(type) || large.names_.size() == large.order_.size()) && large.digest() == digest;
+  const bool whole = reader.done() &&
+                     (is_map(type) ? large.load_sorted(unlisted) : unlisted.empty()) &&
+                     large.digest() == digest;
   return whole ? std::optional(std::move(large)) : std::nullopt;
 }
 

@@ -19,9 +19,20 @@
 
 namespace kvorum::kv {
 
-// Chunks that came from the disk and wait for the rows that name them, by collection and number.
-using LoadedChunks =
-    std::unordered_map<std::uint64_t, std::vector<std::pair<std::uint32_t, Chunks::Branch>>>;
+// No digest covers a sorted set's index by name, so readers compare it with the members by score:
+// this adds up to 0 over a collection's stored chunks if both have the same members and scores.
+std::uint64_t index_difference(Type type, std::uint32_t number, ByteView elements);
+
+// Chunks that came from the disk and wait for the row that names them.
+struct LoadedCollection {
+  using Numbered = std::vector<std::pair<std::uint32_t, Chunks::Branch>>;
+
+  const Chunks::Branch& add(Type type, std::uint32_t number, ByteView elements, bool cold);
+
+  Numbered chunks;
+  std::uint64_t difference = 0;  // see index_difference()
+};
+using LoadedChunks = std::unordered_map<std::uint64_t, LoadedCollection>;
 
 class Large {
  public:
@@ -120,7 +131,7 @@ class Large {
   void load_stream_header(Reader& record);
   bool load_stream(Reader& record, LoadedChunks& chunks);
   // Loads the chunks of sorted maps, which the key's record does not list.
-  bool load_sorted(LoadedChunks::mapped_type& chunks);
+  bool load_sorted(LoadedCollection::Numbered& chunks);
 
   Type type_;
   std::uint8_t marks_;

@@ -34,10 +34,10 @@ void Large::load_stream_header(Reader& record) {
 bool Large::load_stream(Reader& record, LoadedChunks& chunks) {
   load_stream_header(record);
   auto found = chunks.extract(id_);
-  return (found.empty() || load_sorted(found.mapped())) && record.done();
+  return (found.empty() || load_sorted(found.mapped().chunks)) && record.done();
 }
 
-bool Large::load_sorted(LoadedChunks::mapped_type& chunks) {
+bool Large::load_sorted(LoadedCollection::Numbered& chunks) {
   std::vector<Chunks::Branch> first;
   std::vector<Chunks::Branch> second;
   for (auto& [number, chunk] : chunks) {

@@ -122,10 +122,9 @@ bool Table::load_chunk(ByteView key, ByteView value, bool cold) {
   if (!place || !type) {
     return false;
   }
-  auto chunk = Chunks::load(*type, place->number, value.substr(1),
-                            cold && !is_feed_collection(place->collection));
+  const auto& chunk = loaded_[place->collection].add(
+      *type, place->number, value.substr(1), cold && !is_feed_collection(place->collection));
   large_bytes_ += Chunks::memory_of(chunk.sums);
-  loaded_[place->collection].emplace_back(place->number, std::move(chunk));
   return true;
 }
 
