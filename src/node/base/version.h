@@ -40,6 +40,7 @@ inline constexpr FeatureVersion kElementLifetimesSince{21};
 inline constexpr FeatureVersion kFormerReplicasSince{21};
 inline constexpr FeatureVersion kSessionHistorySince{21};
 inline constexpr FeatureVersion kBackupNotesSince{21};
+inline constexpr FeatureVersion kExportOmissionsSince{21};
 inline constexpr FeatureVersion kZoneNamesSince{21};       // for Sentinel
 inline constexpr FeatureVersion kReplyPositionsSince{21};  // ReplyHead::has_position
 

@@ -91,7 +91,8 @@ Result<std::optional<Bytes>> Backup::make_piece() {
 
 Result<void> Backup::begin_file() {
   if (format_ == Format::kRdb) {
-    return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured())
+    return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured(),
+                           deps_.cluster.version.allows(kExportOmissionsSince))
         .map([&](RdbLayout plan) {
           rdb_ = std::move(plan);
           piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());

@@ -118,7 +118,8 @@ Result<void> add_database_number(const KeyspaceTable& keyspaces, ByteView mappin
 }
 
 Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
-                                  const std::map<PartitionId, CapturedPartition>& captured) {
+                                  const std::map<PartitionId, CapturedPartition>& captured,
+                                  bool peers_name_omissions) {
   if (const auto* main = keyspaces.find(KeyspaceId(0));
       requested.empty() && main != nullptr && !is_exported_by_default(*main)) {
     return fail(ErrorCode::kRefused,
@@ -162,6 +163,12 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
     }
     if (keyspace != nullptr && partition.feed_key) {
       rdb::put_property(layout.omissions_, Bytes(rdb::kOmittedFeedProperty) + *partition.feed_key);
+    }
+    if (keyspace != nullptr && partition.source && !peers_name_omissions) {
+      put_rdb_warning(fmt::format("any feed, memcached flags or stream details of '{}', which "
+                                  "cannot be checked until all nodes are upgraded",
+                                  keyspace->name),
+                      layout.omissions_);
     }
   }
   return layout;
