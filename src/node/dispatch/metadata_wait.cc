@@ -3,6 +3,12 @@
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
+namespace {
+
+// Clients send a script's text only after NOSCRIPT, and some give up on a reply after 2 s.
+constexpr Duration kScriptWaitWithoutLeader = 1s;
+
+}  // namespace
 
 MetadataWait::MetadataWait(Runtime& runtime, ClusterModule& cluster, const Partitions& partitions,
                            const ScriptSharing& scripts)
@@ -39,13 +45,16 @@ RequestPtr MetadataWait::for_script(const Session& session, const Invocation& ca
   if (session.queue.empty() && is_current(arrived)) {
     return nullptr;
   }
-  // If group 0 stays without a leader, the client can still send a script's text.
-  return gate_.hold(
+  auto request = gate_.hold(
       call.args(),
       [this, is_function] {
         return is_function ? cluster_.health.no_leader() : Error{ErrorCode::kNoScript, {}};
       },
       [this, conn = session.id, arrived] { return !has_caught_up(conn, arrived); });
+  if (!is_function && !partitions_.group0().raft().leader()) {
+    request->timeout = kScriptWaitWithoutLeader;
+  }
+  return request;
 }
 
 bool MetadataWait::is_current(Instant arrived) const {

@@ -137,6 +137,16 @@ TEST_F(ClusterPortTest, ARestartedNodeFindsTheCodeThatItHasMissed) {
             "2");
 }
 
+TEST_F(ClusterPortTest, WithoutAMajorityAnUnknownScriptIsRefusedBeforeClientsGiveUp) {
+  start({1});
+  stall(0);
+  cluster->run_for(1s);
+  const auto conn = cluster->connect(1, Door::kCluster);
+  cluster->send(1, conn, {"EVALSHA", sha1_hex("return 2"), "0"});
+  cluster->run_for(1500ms);
+  EXPECT_THAT(cluster->replies(1, conn), ElementsAre(HasSubstr("NOSCRIPT")));
+}
+
 TEST_F(ClusterPortTest, TheFlagNoClusterAppliesToAScriptThatIsStillOnItsWay) {
   start({1});
   using Lines = std::vector<std::vector<std::string>>;

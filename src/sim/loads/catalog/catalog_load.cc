@@ -18,7 +18,8 @@ constexpr std::size_t kLibraries = 2;
 constexpr std::size_t kCatalogItems = 5;
 constexpr Duration kChangePause = 150ms;
 constexpr Duration kCallPause = 100ms;
-// SCRIPT LOAD stops waiting for other keyspaces after 1 s, on a clock that may run fast.
+// SCRIPT LOAD stops waiting for other keyspaces after 1 s, on a clock that may run fast. So does
+// EVALSHA on the Cluster port, for a leader.
 constexpr Duration kCompleteLoad = 700ms;
 constexpr std::uint64_t kChangesPerKeyspace = 15;
 constexpr std::uint64_t kMaxLateKeyspaces = 2;
@@ -138,7 +139,9 @@ void CatalogLoad::call(std::size_t item, const std::function<void()>& then) {
 }
 
 void CatalogLoad::on_called(std::size_t item, HistoryRecord record, const wire::Reply& reply) {
-  if (is_unavailable(reply)) {
+  if (is_unavailable(reply) ||
+      (has_code(reply, ErrorCode::kNoScript) && redirects_clients(cluster_.options()) &&
+       Duration(record.end_ns - record.start_ns) > kCompleteLoad)) {
     return;
   }
   if (!reply.is_error()) {
