@@ -304,7 +304,7 @@ groups:
         annotations:
           summary: >-
             The TLS certificate of {{ $labels.instance }} expires within 21 days
-          description: Renew it and reload the node.
+          description: Renew it. The node reloads its files by itself.
             See Rotating certificates in docs/operating/security.md.
 
       - alert: KvorumCertificateExpiryImminent

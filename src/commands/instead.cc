@@ -13,7 +13,7 @@ constexpr Instead kInstead[] = {
     {" SWAPDB MOVE ",
      "each database has its own log, so no command can change two of them atomically; SELECT "
      "the other one instead"},
-    {" PSYNC ", "kvorum has no Redis replicas; export its data with redis-cli --rdb"},
+    {" PSYNC ", "kvorum has no Redis replicas; export its data with kvorum export"},
     {" CLUSTER ASKING ",
      "connect as to a single server, or use the Cluster port (--redis-cluster)"},
     {" SENTINEL ", "send it to the Sentinel port, which is sentinel_port in cluster.toml"},

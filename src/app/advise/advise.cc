@@ -142,7 +142,7 @@ int run_advise(AdviseFlags& flags) {
   }
   if (reply->is_error()) {
     return complain(kFailed, client::is_unknown_command(*reply)
-                                 ? "this is not the Redis port of kvorum 0.8.0 or later"
+                                 ? "this is not the data port of kvorum 0.8.0 or later"
                                  : client::explain_error(*reply));
   }
   if (flags.reset) {

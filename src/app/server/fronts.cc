@@ -148,7 +148,7 @@ void log_reachability(const NodeConfig& node, const std::string& bind,
     const auto& host = announced.host.empty() ? node.host : announced.host;
     spdlog::log(is_loopback_host(host) ? spdlog::level::info : spdlog::level::warn,
                 "this node listens only on the loopback address {}; to serve other machines, start "
-                "it with --bind 0.0.0.0",
+                "it with --bind 0.0.0.0 and a password (requirepass)",
                 bind);
   } else if (is_loopback(bind_peers) && !is_loopback_host(node.host)) {
     spdlog::warn(

@@ -21,9 +21,8 @@ Result<status::Health> health_at(const client::Endpoint& endpoint, Duration time
   Admin admin(client::Options{{endpoint}, timeout, timeout});
   return admin.call({"INFO", "health"}).and_then([&](const wire::Reply& reply) {
     const auto health = status::decode_health(reply.text);
-    return health
-               ? Result<status::Health>(*health)
-               : fail(ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.8.0 or later");
+    return health ? Result<status::Health>(*health)
+                  : fail(ErrorCode::kGeneric, "this is not the data port of kvorum 0.8.0 or later");
   });
 }
 

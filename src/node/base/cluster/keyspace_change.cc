@@ -107,10 +107,11 @@ void KeyspaceChange::reply(Session& session) {
   }
   if (silent) {
     receipt.outcome = Outcome::kUnknown;
-    reply.error({ErrorCode::kUnknown,
-                 fmt::format("the change is committed, but node {} has not confirmed it: writes at "
-                             "that node are lost until it applies the change",
-                             silent.value())});
+    reply.error(
+        {ErrorCode::kUnknown,
+         fmt::format(
+             "the change is committed, but node {} has not confirmed it{}", silent.value(),
+             replicas_.empty() ? "" : "; the flush may delete later writes there, so repeat it")});
   } else {
     reply.status("OK");
   }

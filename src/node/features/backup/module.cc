@@ -115,8 +115,8 @@ void BackupModule::configure_sync(const Session& session, Args args, ReplyWriter
 Result<void> BackupModule::start_sync(ConnId conn) {
   if (!wants_rdb_only_.contains(conn)) {
     return fail(ErrorCode::kGeneric,
-                "kvorum has no Redis replicas; export its data with redis-cli --rdb, from Redis "
-                "6.2 or later");
+                "kvorum has no Redis replicas; export its data with kvorum export, or with "
+                "redis-cli --rdb from Redis 6.2 or later");
   }
   return start(conn, Backup::Format::kRdb, wants_rdb_only_.at(conn));
 }

@@ -166,7 +166,7 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
     }
     if (keyspace != nullptr && partition.source && !peers_name_omissions) {
       put_rdb_warning(fmt::format("any feed, memcached flags or stream details of '{}', which "
-                                  "cannot be checked until all nodes are upgraded",
+                                  "cannot be checked until all nodes are up and upgraded",
                                   keyspace->name),
                       layout.omissions_);
     }
