@@ -26,6 +26,9 @@ EXCLUDED = {
         "cluster/BadInput", "cluster/LargeProcess",
         "cluster/Serving.test_levels_and_receipts",
         "http/Contract.test_metrics_are_prometheus_text"],
+    "They set the first password, which replaces the links between nodes": [
+        "http/ForeignHost",
+        "http/SharedConnection.test_a_user_needs_no_permission_for_what_the_last_one_did"],
     "A plain PUBLISH may overtake the messages of a placed keyspace": [
         "pubsub/AcrossNodes.test_a_pipeline_of_all_forms_keeps_its_order",
         "pubsub/SameAsRedis.test_messages"],
