@@ -5,7 +5,7 @@ slow_modules='sim|lab|twin'  # whose unit tests `./dev test` leaves to the check
 long_labels='more|topologies'  # of the tests that `./dev check` omits
 
 # The libraries that have unit tests.
-modules() { basename -a src/*/ tests/twin; }
+modules() { find src tests/twin -name '*_test.cc' | cut -d / -f 2 | sort -u; }
 
 e2e_file() { echo tests/e2e/*/"$1"_test.py; }
 
