@@ -175,8 +175,8 @@ TEST(Causal, WritesThatAreGoneForGoodEndTheSession) {
   cluster.heal();
   cluster.start(1);
   rest(cluster);
-  EXPECT_THAT(session.get(2, "k"), HasSubstr("no replica has any longer"));
-  EXPECT_THAT(session.put(3, "k", "v"), HasSubstr("no replica has any longer"));
+  EXPECT_THAT(session.get(2, "k"), HasSubstr("were lost"));
+  EXPECT_THAT(session.put(3, "k", "v"), HasSubstr("were lost"));
   EXPECT_EQ(Session(cluster).get(2, "k"), "-");
 }
 
@@ -195,8 +195,8 @@ TEST(Causal, ANodeWithoutAReplicaTellsWhatIsLost) {
   cluster.heal();
   cluster.start(1);
   rest(cluster);
-  EXPECT_THAT(session.get(4, "k"), HasSubstr("no replica has any longer"));
-  EXPECT_THAT(session.put(4, "k", "v"), HasSubstr("no replica has any longer"));
+  EXPECT_THAT(session.get(4, "k"), HasSubstr("were lost"));
+  EXPECT_THAT(session.put(4, "k", "v"), HasSubstr("were lost"));
 }
 
 // Node 2 has yet to hear that node 1 is another one now, so it does not know the session's writes
@@ -238,7 +238,7 @@ TEST(Causal, ALostQuestionIsWaitedForAsLongAsSomebodyMayHaveIt) {
     rest(cluster);
     Session reads(cluster);
     EXPECT_EQ(reads.get(2, "answer", kOther), "so");
-    EXPECT_THAT(reads.get(2, "question"), HasSubstr("no replica has any longer"));
+    EXPECT_THAT(reads.get(2, "question"), HasSubstr("were lost"));
     cluster.run_for(120s);
     Session later(cluster);
     EXPECT_EQ(later.get(2, "answer", kOther), "so");

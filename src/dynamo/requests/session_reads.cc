@@ -202,8 +202,8 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
                         ? "this session refers to {}{} that do not exist: its token "
                           "is invalid; start a new session (KV.SESSION NEW)"
                     : code == ErrorCode::kLost
-                        ? "this session has seen {}{} that no replica has "
-                          "any longer; start a new session (KV.SESSION NEW)"
+                        ? "this session has seen {}{} that were lost; "
+                          "start a new session (KV.SESSION NEW)"
                         : "this session has seen {}{} that no reachable replica is "
                           "known to have; retry later, or start a new session (KV.SESSION NEW)";
   finish(read, Ended::kRefused,
