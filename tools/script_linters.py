@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 TOOLS = ROOT / "tools"
 NODE_BIN = TOOLS / "node_modules" / ".bin"
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--noImplicitAny", "--skipLibCheck",
-             "--pretty", "false", "--target", "es2022", "--lib", "es2022,dom,dom.iterable"]
+             "--strict", "false", "--pretty", "false", "--target", "es2025", "--lib", "es2025,dom"]
 
 
 def findings(*command: str | pathlib.Path) -> str:

@@ -25,7 +25,7 @@ async function ioredis({ ports, channel, shardChannels }, onMessage, onError) {
 }
 
 async function nodeRedis({ ports, channel, shardChannels }, onMessage, onError) {
-  const { createCluster } = await import("redis6");
+  const { createCluster } = await import("redis");
   const rootNodes = ports.map((port) => ({ url: `redis://${host}:${port}` }));
   const client = createCluster({ rootNodes }).on("error", onError).on("node-error", onError);
   await client.connect();

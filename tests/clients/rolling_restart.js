@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { createClient } from "redis6";
+import { createClient } from "redis";
 
 const [program, data, ...ports] = process.argv.slice(2);
 const DEADLINE_MS = 60000;

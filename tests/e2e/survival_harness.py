@@ -173,15 +173,15 @@ def libraries() -> list[Library]:
     newer = [NEWER_PYTHON, debian[1]]
     queue = {"has_jobs": True, "has_worker_process": True}
     return [
-        Library("ioredis 6.2", [*script, "ioredis", "ioredis6"]),
-        Library("ioredis 5.11", [*script, "ioredis", "ioredis"]),
-        Library("node-redis 6.4", [*script, "node-redis", "redis6"]),
-        Library("node-redis 5.12", [*script, "node-redis", "redis"]),
+        Library("ioredis 6.2", [*script, "ioredis", "ioredis"]),
+        Library("ioredis 5.11", [*script, "ioredis", "ioredis5"]),
+        Library("node-redis 6.4", [*script, "node-redis", "redis"]),
+        Library("node-redis 5.12", [*script, "node-redis", "redis5"]),
         Library("redis-py 7.4, timeouts and retries of 8.0", [*newer, "redis-py-as-8"]),
         Library("redis-py 7.4", [*newer, "redis-py"]),
         Library("redis-py 4.3", [*debian, "redis-py"]),
-        Library("BullMQ 6.9, ioredis 6.2", [*script, "bullmq", "ioredis6"], has_jobs=True),
-        Library("BullMQ 6.9, ioredis 5.11", [*script, "bullmq", "ioredis"], has_jobs=True),
+        Library("BullMQ 6.9, ioredis 6.2", [*script, "bullmq", "ioredis"], has_jobs=True),
+        Library("BullMQ 6.9, ioredis 5.11", [*script, "bullmq", "ioredis5"], has_jobs=True),
         Library("Celery 5.6", [*newer, "celery"], **queue),
         Library("Celery 5.2", [*debian, "celery"], **queue),
         Library("RQ 2.4", [*newer, "rq"], **queue),

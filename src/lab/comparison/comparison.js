@@ -59,11 +59,11 @@ function formatMs(ms) {
   if (ms > 0 && ms < 0.01) return "<0.01 ms";
   return `${ms.toFixed(ms >= 10 ? 0 : ms >= 1 ? 1 : 2)} ms`;
 }
-/** @type {function(number): string} */
+/** @type {(value: number) => string} */
 const formatCount = (count) => count.toLocaleString("en");
-/** @type {function(number): string} */
+/** @type {(value: number) => string} */
 const formatPercent = (percent) => `${+percent.toPrecision(2)}%`;
-/** @type {function(Result): ?number} */
+/** @type {(result: Result) => ?number} */
 const stalePercent = (result) => result.reads ? 100 * result.stale / result.reads : null;
 
 // A level that refuses the commands has not run the same workload.
@@ -73,9 +73,9 @@ const charted = comparison.results.filter((result) => !result.refused_command);
  * @typedef {Object} Measure
  * @property {string} title
  * @property {string} [short] the title on a narrow screen
- * @property {function(Result): ?number} value null or undefined if it was not measured
- * @property {function(number): string} [format]
- * @property {function(Result): (string|false)} [detail]
+ * @property {(result: Result) => ?number} value null or undefined if it was not measured
+ * @property {(value: number) => string} [format]
+ * @property {(result: Result) => string|false} [detail]
  * @property {boolean} [isAnomaly]
  */
 /** @type {Measure[]} */

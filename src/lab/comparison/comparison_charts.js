@@ -50,7 +50,7 @@ function linearTicks(max, count) {
  */
 function placeLabel({x, y}, length, plot, taken) {
   const LINE = 14;
-  /** @type {function(Box, Box): boolean} */
+  /** @type {(a: Box, b: Box) => boolean} */
   const overlap = (a, b) =>
     a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
   let best = plot, leastCost = Infinity;
@@ -80,10 +80,10 @@ function drawScatter(svg, points, axis) {
   const left = 54, right = width - 22, top = 10, bottom = height - 40, inset = 12;
   const logs = points.map((point) => Math.log10(point.ms));
   const low = Math.floor(Math.min(...logs) - 0.05), high = Math.ceil(Math.max(...logs) + 0.05);
-  /** @type {function(number): number} */
+  /** @type {(value: number) => number} */
   const toY = (ms) => bottom - (Math.log10(ms) - low) / (high - low) * (bottom - top);
   const ticks = linearTicks(Math.max(...points.map((point) => point.staleness)) || 1, 5);
-  /** @type {function(number): number} */
+  /** @type {(value: number) => number} */
   const toX = (value) => left + inset + value / ticks.at(-1) * (right - left - inset);
   for (let power = low; power <= high; ++power) {
     for (const factor of high - low <= 2 && power < high ? [1, 2, 5] : [1]) {
@@ -126,12 +126,12 @@ function drawScatter(svg, points, axis) {
  * Stacks the served, stalled and failing clients.
  * @param {Element} svg
  * @param {Timeline} timeline
- * @param {function(number): number} toX
+ * @param {(value: number) => number} toX
  * @param {number} bottom
  * @param {number} height
  */
 function drawStrip(svg, timeline, toX, bottom, height) {
-  /** @type {function(number): string} */
+  /** @type {(value: number) => string} */
   const sliceX = (i) => toX(timeline.took * i / timeline.slices.length).toFixed(1);
   // The tallest layer comes first, and the others cover its lower part.
   for (const [style, layers] of Object.entries({failing: 3, stalled: 2, served: 1})) {
@@ -150,7 +150,7 @@ function drawAvailability(svg, results) {
   const width = resetChart(svg, results.length === 0 ? 0 : results.length * ROW + 20);
   if (results.length === 0) return;
   const longest = Math.max(...results.map((result) => result.timeline.took)) || 1;
-  /** @type {function(number): number} */
+  /** @type {(value: number) => number} */
   const toX = (ms) => ms / longest * width;
   results.forEach(({name, timeline, worst_wait: worstWait}, row) => {
     const top = row * ROW + 22, bottom = top + STRIP;
