@@ -1,11 +1,19 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 # Ninja would delete the program if its link were interrupted.
 set(CMAKE_LINK_DEPENDS_USE_LINKER OFF)
 project(kvorum VERSION 0.9.0 LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
+  message(FATAL_ERROR "kvorum needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but "
+          "${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # scanned sources are left out of unity builds
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 include(cmake/kvorum.cmake)

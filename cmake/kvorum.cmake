@@ -21,14 +21,14 @@ include(GoogleTest)
 add_library(kvorum_flags INTERFACE)
 target_compile_options(kvorum_flags INTERFACE -Wall -Wextra -Wconversion
                        -Wno-sign-conversion -Wnon-virtual-dtor)
-# Warnings are errors with Debian 12's compilers. New warnings of a later one must not stop a build.
-if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)[.]")
+# Warnings are errors with the tested compilers. New warnings of a later one must not stop a build.
+if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
   target_compile_options(kvorum_flags INTERFACE -Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC takes the names of a scoped enumeration for shadows of global ones.
   target_compile_options(kvorum_flags INTERFACE -Wshadow=local)
-  # GCC 12 warns of what its own inlining made up, and under a sanitizer of fences, too.
+  # GCC warns of what its own inlining made up, and under a sanitizer of fences, too.
   target_compile_options(kvorum_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict
                          -Wno-stringop-overread -Wno-tsan)
   # In a unity build every source is an included file, whose unnamed namespace GCC takes for that of

@@ -14,8 +14,7 @@ if(MOLD AND NOT KVORUM_PROFILE)
 endif()
 
 # -O2 implies these flags, and GCC rejects a precompiled header that differs from a source in them.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13
-   AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   target_compile_options(kvorum_flags INTERFACE -munroll-only-small-loops -mvzeroupper)
 endif()
 

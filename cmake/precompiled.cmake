@@ -20,11 +20,11 @@ if(KVORUM_PRECOMPILE)
   # spdlog defines it for its users, and GCC needs the same definitions everywhere.
   add_compile_definitions(FMT_SHARED)
   set(common_headers
-      <algorithm> <array> <bit> <chrono> <cmath> <cstring> <deque> <functional> <map> <memory>
-      <optional> <set> <span> <string> <unordered_map> <variant> <vector>
+      <algorithm> <array> <bit> <chrono> <cmath> <cstring> <deque> <expected> <functional> <map>
+      <memory> <optional> <set> <span> <string> <unordered_map> <variant> <vector>
       <boost/container/flat_map.hpp> <boost/container/small_vector.hpp>
       <boost/unordered/unordered_flat_map.hpp> <boost/unordered/unordered_map.hpp>
-      <fmt/format.h> <tl/expected.hpp>)
+      <fmt/format.h>)
   kvorum_precompiled_library(source_headers ${common_headers})
   if(GTest_FOUND)
     kvorum_precompiled_library(test_headers ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)

@@ -56,7 +56,6 @@ cmd_lint() { cmd_test lint; }
 
 lint_phases() {
   cmd_setup lint build
-  command -v clang-tidy-14 >/dev/null || add_note "skipped: C++ is linted only by clang-tidy 14"
   phase rules "./dev lint" check_rules
   phase lint "./dev lint" run_linters
 }

@@ -25,8 +25,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 PASSED = CACHE / "kvorum" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
-CLANG_TIDY = "clang-tidy-14"  # later versions have more checks under the same patterns
-FLAGS = ["-xc++", "-std=c++20", "-Isrc", "-Itests", "-Wno-pragma-once-outside-header"]
+CLANG_TIDY = "clang-tidy-22"  # later versions have more checks under the same patterns
+FLAGS = ["-xc++", "-std=c++23", "-Isrc", "-Itests", "-Wno-pragma-once-outside-header"]
 
 
 def tracked() -> list[str]:
@@ -116,8 +116,7 @@ def main() -> int:
     new = new_files(tracked())
     sources = [path for path in new if path.endswith((".cc", ".h"))]
     if not shutil.which(CLANG_TIDY):
-        print(f"new_files: C++ is not checked, because {CLANG_TIDY} is missing", file=sys.stderr)
-        sources = []
+        sys.exit(f"new_files: {CLANG_TIDY} is missing: run ./dev setup lint")
     longest_first = sorted(batches(sources), key=len, reverse=True)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         said = list(pool.map(lambda batch: clang_tidy(batch, sources), longest_first))

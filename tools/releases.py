@@ -13,6 +13,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 JOBS = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", "2")  # a compiler takes up to 3 GB
 # The last release, which upgrades live, and the one before it, which is refused.
 COMMITS = ("f76418126142", "c1920375e683")
+COMPILER = "-DCMAKE_CXX_COMPILER=/usr/bin/g++"  # Debian's, for which they were written
 
 
 def build(commit: str, program: pathlib.Path) -> None:
@@ -23,7 +24,7 @@ def build(commit: str, program: pathlib.Path) -> None:
                            "name the released programs in KVORUM_RELEASED")
     with tempfile.TemporaryDirectory(dir=program.parent) as tree:
         subprocess.run(["tar", "-x"], input=source.stdout, cwd=tree, check=True)
-        subprocess.run(["cmake", "--preset", "release"], cwd=tree, check=True)
+        subprocess.run(["cmake", "--preset", "release", COMPILER], cwd=tree, check=True)
         subprocess.run(["cmake", "--build", "build/release", "--target", "kvorum", "-j", JOBS],
                        cwd=tree, check=True)
         pathlib.Path(tree, "build/release/src/app/kvorum").rename(program)

@@ -21,8 +21,10 @@ install_check_packages() {
 install_npm_packages() {
   local installed=$1/node_modules/.installed-lock.json log
   cmp -s "$1/package-lock.json" "$installed" && return
+  command -v npm >/dev/null || die "the tests and linters need Node.js 26 or later, with npm"
   say "installing the npm packages of $1"
-  log=$(cd "$1" && npm ci --no-audit --no-fund 2>&1) || die "npm ci failed in $1:"$'\n'"$log"
+  log=$(cd "$1" && npm ci --engine-strict --no-audit --no-fund 2>&1) ||
+    die "npm ci failed in $1:"$'\n'"$log"
   cp "$1/package-lock.json" "$installed"
 }
 

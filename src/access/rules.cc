@@ -38,7 +38,7 @@ Result<void> read_quota(ByteView rule, Quota& quota) {
     }
     const auto value = rule.substr(equals).substr(equals < rule.size());
     if (bound == &Quota::unread) {
-      return parse_size(value, {.max = UINT64_MAX}).map([&quota](std::uint64_t bytes) {
+      return parse_size(value, {.max = UINT64_MAX}).transform([&quota](std::uint64_t bytes) {
         quota.unread = bytes;
       });
     }
@@ -173,7 +173,7 @@ class RuleReader {
       user.level.reset();
       return {};
     }
-    return parse_level(name).map([&user](const Level& level) { user.level = level; });
+    return parse_level(name).transform([&user](const Level& level) { user.level = level; });
   }
 
   static Result<void> read_password(char sign, ByteView text, UserDraft& draft) {
@@ -233,9 +233,8 @@ class RuleReader {
     } else if (same_word(rule, "resetdbs")) {
       draft.selector.databases = {.all = false};
     } else if (same_word(rule.substr(0, kDatabasesWord.size()), kDatabasesWord)) {
-      return parse_databases(rule.substr(kDatabasesWord.size())).map([&draft](DatabaseSet set) {
-        draft.selector.databases = std::move(set);
-      });
+      return parse_databases(rule.substr(kDatabasesWord.size()))
+          .transform([&draft](DatabaseSet set) { draft.selector.databases = std::move(set); });
     } else if (rule.starts_with('~') || rule.starts_with('%')) {
       return read_keys(rule, draft);
     } else if (rule.starts_with('&')) {
@@ -456,7 +455,7 @@ Result<void> check_user_name(ByteView name) {
 Result<void> apply(const Catalog& catalog, std::span<const ByteView> rules, User& user) {
   const auto joined_rules = join_selectors(rules);
   if (!joined_rules) {
-    return tl::unexpected(joined_rules.error());
+    return std::unexpected(joined_rules.error());
   }
   const RuleReader reader(catalog, true);
   UserDraft changed(user);
@@ -486,7 +485,7 @@ Result<Quota> parse_quota(ByteView rules) {
   Quota quota;
   for (const auto rule : split_words(rules)) {
     if (auto read = read_quota(rule, quota); !read) {
-      return tl::unexpected(std::move(read.error()));
+      return std::unexpected(std::move(read.error()));
     }
   }
   return quota;

@@ -34,8 +34,9 @@ const char* resp_code(ErrorCode code) { return row(code).resp; }
 const char* default_text(ErrorCode code) { return row(code).text; }
 Outcome outcome_of(ErrorCode code) { return row(code).outcome; }
 
-tl::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text, fmt::format_args args) {
-  return tl::unexpected(Error{code, fmt::vformat(text, args)});
+std::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text,
+                                      fmt::format_args args) {
+  return std::unexpected(Error{code, fmt::vformat(text, args)});
 }
 
 std::string to_string(const Error& error) {

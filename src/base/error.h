@@ -3,8 +3,8 @@
 #pragma once
 
 #include <cstddef>
+#include <expected>
 #include <string>
-#include <tl/expected.hpp>
 #include <utility>
 
 #include "base/format.h"
@@ -40,16 +40,16 @@ Outcome outcome_of(ErrorCode code);
 std::string to_string(const Error& error);
 
 template <class T>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 
 // Not inline, because a thousand calls of fail() would each compile it again.
-[[gnu::cold]] tl::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text,
-                                                   fmt::format_args args);
+[[gnu::cold]] std::unexpected<Error> format_failure(ErrorCode code, fmt::string_view text,
+                                                    fmt::format_args args);
 
 template <class... Args>
-tl::unexpected<Error> fail(ErrorCode code, fmt::format_string<Args...> text, Args&&... args) {
+std::unexpected<Error> fail(ErrorCode code, fmt::format_string<Args...> text, Args&&... args) {
   return format_failure(code, text, fmt::make_format_args(args...));
 }
-inline tl::unexpected<Error> fail(ErrorCode code) { return tl::unexpected(Error{code, {}}); }
+inline std::unexpected<Error> fail(ErrorCode code) { return std::unexpected(Error{code, {}}); }
 
 }  // namespace kvorum

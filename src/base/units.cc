@@ -144,7 +144,7 @@ std::uint64_t size_unit_of(ByteView name, bool redis_units) {
   return unit;
 }
 
-tl::unexpected<Error> invalid_amount(ByteView text, ByteView problem) {
+std::unexpected<Error> invalid_amount(ByteView text, ByteView problem) {
   return fail(ErrorCode::kGeneric, "'{}{}' is not {}", printable(text.substr(0, kQuotedBytes)),
               text.size() > kQuotedBytes ? "..." : "", problem);
 }

@@ -9,7 +9,7 @@
 namespace kvorum::client {
 
 Result<std::unique_ptr<Transport>> connect_socket(const Endpoint& endpoint, Duration timeout) {
-  return Connection::open(endpoint, timeout).map([](Connection opened) {
+  return Connection::open(endpoint, timeout).transform([](Connection opened) {
     return std::unique_ptr<Transport>(std::make_unique<Connection>(std::move(opened)));
   });
 }
@@ -42,15 +42,15 @@ Result<std::unique_ptr<Transport>> Client::open() {
   auto connection = options_.connect(endpoint(), options_.connect_timeout);
   if (connection && verifier_) {
     if (auto verified = verifier_(endpoint(), **connection); !verified) {
-      return tl::unexpected(std::move(verified.error()));
+      return std::unexpected(std::move(verified.error()));
     }
   }
   for (std::size_t i = 0; connection && i < prelude_.size(); ++i) {
     auto sent = (*connection)->send(prelude_[i], options_.request_timeout);
     auto reply = sent ? (*connection)->receive(options_.request_timeout)
-                      : Result<wire::Reply>(tl::unexpected(std::move(sent.error())));
+                      : Result<wire::Reply>(std::unexpected(std::move(sent.error())));
     if (!reply) {
-      return tl::unexpected(std::move(reply.error()));
+      return std::unexpected(std::move(reply.error()));
     }
     if (reply->is_error()) {
       return fail(ErrorCode::kIo, "{} refused the connection's settings: {}", to_string(endpoint()),
@@ -80,7 +80,7 @@ Result<void> Client::connect() {
     last = std::move(opened.error());
     current_ = (current_ + 1) % options_.endpoints.size();
   }
-  return tl::unexpected(std::move(last));
+  return std::unexpected(std::move(last));
 }
 
 Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, Duration blocking) {
@@ -94,7 +94,7 @@ Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat, 
       return fail(ErrorCode::kUnknown, "{}; the outcome is unknown: it may have taken effect",
                   last.detail);
     }
-    return tl::unexpected(last);
+    return std::unexpected(last);
   };
   // Every node may be met once by a connection that turns out to be dead, and once by a fresh one.
   for (std::size_t tries = 0; tries < options_.endpoints.size() + 1; ++tries) {
@@ -130,10 +130,10 @@ Result<std::optional<wire::Reply>> Client::call_in_background(std::span<const By
   wire::append_request(args, request);
   auto connection = open();
   if (!connection) {
-    return tl::unexpected(std::move(connection.error()));
+    return std::unexpected(std::move(connection.error()));
   }
   if (auto sent = (*connection)->send(request, options_.request_timeout); !sent) {
-    return tl::unexpected(std::move(sent.error()));
+    return std::unexpected(std::move(sent.error()));
   }
   // Unlike receive(), this leaves the connection open after a timeout.
   wire::ReplyParser parser;

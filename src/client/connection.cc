@@ -56,7 +56,7 @@ struct Connection::State {
     return false;
   }
 
-  tl::unexpected<Error> broken(bool in_time, const error_code& error, const char* doing) const {
+  std::unexpected<Error> broken(bool in_time, const error_code& error, const char* doing) const {
     const auto code = is_certificate_refusal(error) ? ErrorCode::kLoginRefused : ErrorCode::kIo;
     return fail(code, "{} {}: {}", doing, to_string(endpoint),
                 in_time ? explain_failure(error, endpoint.host) : "timed out");
@@ -112,7 +112,7 @@ const Endpoint& Connection::endpoint() const { return state_->endpoint; }
 
 Result<Connection> Connection::open(const Endpoint& endpoint, Duration timeout) {
   return open(endpoint, find_trust(), timeout).and_then([timeout](Connection connection) {
-    return connection.log_in(timeout).map([&connection] {
+    return connection.log_in(timeout).transform([&connection] {
       connection.state_->sends_hello = true;
       return std::move(connection);
     });
@@ -146,7 +146,7 @@ Result<Connection> Connection::open(const Endpoint& endpoint, const std::optiona
   Connection connection(std::move(state));
   auto begun = trust ? connection.secure(*trust, timeout) : Result<void>();
   if (!begun) {
-    return tl::unexpected(std::move(begun.error()));
+    return std::unexpected(std::move(begun.error()));
   }
   return connection;
 }
@@ -217,7 +217,7 @@ Result<void> Connection::log_in(Duration timeout) {
   }
   const auto reply = receive(std::max<Duration>(timeout, kMaxLoginDelay + 1s));
   if (!reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   const auto code =
       has_error_code(*reply, ErrorCode::kWrongPass) ? ErrorCode::kLoginRefused : ErrorCode::kIo;

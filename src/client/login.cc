@@ -66,9 +66,10 @@ Result<std::optional<Login>> find_login() {
   if (path == nullptr) {
     return std::nullopt;
   }
-  return read_password_file("KVORUM_PASSWORD_FILE", path).map([&login](const Bytes& password) {
-    return std::optional(Login{login.user, password});
-  });
+  return read_password_file("KVORUM_PASSWORD_FILE", path)
+      .transform([&login](const Bytes& password) {
+        return std::optional(Login{login.user, password});
+      });
 }
 
 std::optional<Trust> find_trust() {

@@ -34,7 +34,7 @@ constexpr std::size_t kQuotedBytes =
 // A glob that no key matches: an empty set of characters.
 constexpr ByteView kMatchesNothing = "[]";
 
-tl::unexpected<Error> unknown_command(Args args) {
+std::unexpected<Error> unknown_command(Args args) {
   const auto name = args.empty() ? std::string() : printable(args[0].substr(0, kQuotedBytes));
   if (const auto instead = instead_of(name); !instead.empty()) {
     return fail(ErrorCode::kGeneric, "unknown command '{}': {}", name, instead);
@@ -47,11 +47,11 @@ tl::unexpected<Error> unknown_command(Args args) {
               quoted);
 }
 
-tl::unexpected<Error> wrong_arity(const CommandSpec& spec) {
+std::unexpected<Error> wrong_arity(const CommandSpec& spec) {
   return fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command", spec.name);
 }
 
-tl::unexpected<Error> bad_expire_time(const CommandSpec& spec) {
+std::unexpected<Error> bad_expire_time(const CommandSpec& spec) {
   return fail(ErrorCode::kGeneric, "invalid expire time in '{}' command", spec.name);
 }
 
@@ -413,13 +413,13 @@ Result<void> parse_into(const NamedArgs& named, const Limits& limits, Parsed& pa
     return {};
   }
   if (!found) {
-    return tl::unexpected(found.error());
+    return std::unexpected(found.error());
   }
   const auto* spec = *found;
   auto& command = parsed.command;
   if (spec->group == Group::kGeo) {
     if (const auto request = as_geosearchstore(*spec, args); !request.empty()) {
-      return parse_into(NamedArgs(request), limits, parsed).map([&command] {
+      return parse_into(NamedArgs(request), limits, parsed).transform([&command] {
         command.flags |= kFromRadius;
       });
     }
@@ -483,7 +483,7 @@ const CommandSpec* node_subcommand(std::span<const ByteView> args) {
 Result<Parsed> parse(const NamedArgs& named, const Limits& limits) {
   Result<Parsed> parsed;
   if (auto done = parse_into(named, limits, *parsed); !done) {
-    parsed = tl::unexpected(std::move(done.error()));
+    parsed = std::unexpected(std::move(done.error()));
   }
   return parsed;
 }
@@ -500,7 +500,7 @@ Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_v
     if (!look_up(named)) {
       return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
     }
-    return tl::unexpected(parsed.error());
+    return std::unexpected(parsed.error());
   }
   if (spec->script_id == 0 || spec->has(cmd::kRunsScript)) {
     return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");

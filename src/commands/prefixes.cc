@@ -16,13 +16,13 @@ Result<void> wrap(Handler wrapper, ByteView word, Wrappers& around) {
   } else if (wrapper == Handler::kKvAt) {
     const auto level = parse_level(word);
     if (!level) {
-      return tl::unexpected(level.error());
+      return std::unexpected(level.error());
     }
     around.level = *level;
   } else if (wrapper == Handler::kKvContext) {
     auto context = dynamo::parse_context(word);
     if (!context) {
-      return tl::unexpected(context.error());
+      return std::unexpected(context.error());
     }
     dynamo::remove_placeholder(*context);
     around.context = std::move(*context);
@@ -50,7 +50,7 @@ void Invocation::resolve() const {
       return;
     }
     if (auto added = around ? wrap(spec->handler, args[1], *around) : Result<void>(); !added) {
-      around = tl::unexpected(std::move(added.error()));
+      around = std::unexpected(std::move(added.error()));
     }
     named = NamedArgs(args.subspan(spec->wrapped_at));
   }

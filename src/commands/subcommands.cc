@@ -13,7 +13,7 @@ std::string quoted_argument(ByteView argument) {
   return printable(argument.substr(0, kMaxBytes));
 }
 
-tl::unexpected<Error> unknown_subcommand(std::span<const ByteView> args) {
+std::unexpected<Error> unknown_subcommand(std::span<const ByteView> args) {
   return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try {} HELP.",
               quoted_argument(args[1]), upper(args[0]));
 }

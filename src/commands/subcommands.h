@@ -23,7 +23,7 @@ struct SubcommandForm {
 // Returns the name of the form that args[1] selects.
 Result<ByteView> check_subcommand(std::span<const ByteView> args,
                                   std::span<const SubcommandForm> forms);
-tl::unexpected<Error> unknown_subcommand(std::span<const ByteView> args);
+std::unexpected<Error> unknown_subcommand(std::span<const ByteView> args);
 // An argument as an error message repeats it.
 std::string quoted_argument(ByteView argument);
 

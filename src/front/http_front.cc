@@ -179,7 +179,7 @@ Front::Status HttpFront::begin_request() {
   ended_ = !request.keep_alive;
   auto login = login_of(request, options_);
   if (auto denial = std::exchange(early_, {}).denial) {
-    login = tl::unexpected(std::move(*denial));
+    login = std::unexpected(std::move(*denial));
   }
   pending.checks_host =
       login && (!*login || (*login)->user == "default") && has_foreign_host(request, options_);

@@ -265,7 +265,7 @@ Result<Conditions> parse_conditions(const HttpRequest& request) {
   auto match = parse_tags(request.field(Field::kIfMatch));
   auto none_match = parse_tags(request.field(Field::kIfNoneMatch));
   if (!match || !none_match) {
-    return tl::unexpected(match ? none_match.error() : match.error());
+    return std::unexpected(match ? none_match.error() : match.error());
   }
   return Conditions{std::move(*match), std::move(*none_match)};
 }
@@ -322,7 +322,7 @@ Result<Words> write_command(HttpRequest& request, const HttpTarget& target, cons
     }
   }
   if (auto added = add_conditions(request, conditions, command); !added) {
-    return tl::unexpected(added.error());
+    return std::unexpected(added.error());
   }
   return with_context(ask, std::move(command));
 }

@@ -39,7 +39,7 @@ Result<Bytes> decode_list_cursor(ByteView cursor) {
 Result<Words> parse_list_range(const HttpTarget& target) {
   const auto limit = target.number("limit", 1, kMaxPageItems, kDefaultPageItems);
   if (!limit) {
-    return tl::unexpected(limit.error());
+    return std::unexpected(limit.error());
   }
   Words options{"COUNT", std::to_string(*limit)};
   auto from = target.text("from");
@@ -50,7 +50,7 @@ Result<Words> parse_list_range(const HttpTarget& target) {
   if (const auto* cursor = target.find("cursor"); cursor != nullptr && *cursor != "0") {
     const auto after = decode_list_cursor(*cursor);
     if (!after) {
-      return tl::unexpected(after.error());
+      return std::unexpected(after.error());
     }
     if (*after < from || (!before.empty() && *after > before)) {
       return fail(ErrorCode::kInvalidCursor, "invalid cursor: it is outside the range");

@@ -130,7 +130,7 @@ Result<JsonMembers> parse_older_form(ByteView text) {
   }
   auto fields = parse_parameters(text, "form");
   if (!fields) {
-    return tl::unexpected(std::move(fields.error()));
+    return std::unexpected(std::move(fields.error()));
   }
   JsonMembers members;
   for (auto& [name, value] : *fields) {

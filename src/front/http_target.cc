@@ -43,7 +43,7 @@ Result<HttpTarget> parse_target(ByteView target) {
   }
   const auto mark = target.find('?');
   return parse_parameters(mark == ByteView::npos ? ByteView() : target.substr(mark + 1), "query")
-      .map([&](HttpParameters query) {
+      .transform([&](HttpParameters query) {
         return HttpTarget{Bytes(target.substr(0, mark)), std::move(query)};
       });
 }

@@ -149,12 +149,12 @@ Result<Bytes> feed_position(std::span<const ReplyTree::Taken> replies, ByteView 
                 partitions);
   }
   if (const auto* error = first_error(replies.first(3))) {
-    return tl::unexpected(error->code == ErrorCode::kWrongType ? no_such_feed() : *error);
+    return std::unexpected(error->code == ErrorCode::kWrongType ? no_such_feed() : *error);
   }
   const auto& newest = replies[1].reply.elements;
   const auto& feeds = replies[2].reply.elements;
   if (newest.empty() || feeds.empty() || wire::field_of(feeds.front(), "key").text != feed) {
-    return tl::unexpected(no_such_feed());
+    return std::unexpected(no_such_feed());
   }
   if (wire::field_of(feeds.front(), "events").elements.size() < kFeedEvents.size()) {
     return fail(ErrorCode::kGeneric, "the feed omits some events: create it without EVENTS");

@@ -51,7 +51,7 @@ Result<Capacity> read_capacity(const Destination& to, std::uint64_t database) {
   const auto append = [&info](const wire::Reply& reply) { info += reply.text + '\n'; };
   to.target.send({"INFO"}, append);
   to.target.send({"INFO", "limits", "topology"}, append);
-  return to.target.drain().map([&] {
+  return to.target.drain().transform([&] {
     return exists ? Capacity::parse(info, to.info.keyspaces.at(database), database, keys)
                   : Capacity::parse(info, database_name(static_cast<std::uint32_t>(database)),
                                     std::nullopt, 0);
@@ -128,21 +128,22 @@ Result<QueueSize> measure_transaction(const Dataset& dataset, const Destination&
     return source.partition_of(key.name) == last.partition ? loader.load_key(key) : Result<void>();
   };
   return dataset.read(dataset.read_options(to.console, "Measuring"), {.on_key = on_key})
-      .map([&size] { return size; });
+      .transform([&size] { return size; });
 }
 
 // Fails if the user may not select the database.
 Result<Target> open_trial(const client::Endpoint& endpoint, std::uint64_t database) {
   return Target::open(endpoint).and_then([database](Target trial) {
     trial.select(database);
-    return trial.status().map([&trial] { return std::move(trial); });
+    return trial.status().transform([&trial] { return std::move(trial); });
   });
 }
 
 // A connection in a transaction, which ends with it. Fails if the user may not begin one.
 Result<Target> open_trial_transaction(const client::Endpoint& endpoint, std::uint64_t database) {
   return open_trial(endpoint, database).and_then([](Target trial) {
-    return trial.call({"MULTI"}).map([&trial](const wire::Reply&) { return std::move(trial); });
+    return trial.call({"MULTI"}).transform(
+        [&trial](const wire::Reply&) { return std::move(trial); });
   });
 }
 
@@ -161,7 +162,7 @@ Result<bool> check_by_queuing(const client::Endpoint& endpoint, std::uint64_t da
     });
     if (const auto queued = trial->drain();
         !queued && queued.error().detail.find("replied: NOPERM") != std::string::npos) {
-      return tl::unexpected(queued.error());
+      return std::unexpected(queued.error());
     }
     if (!has_transactions) {
       return false;
@@ -210,7 +211,7 @@ Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t d
                     "before it deletes the destination's keys. It needs {}.",
                     commands));
   }
-  return is_checked.map([](bool) {});
+  return is_checked.transform([](bool) {});
 }
 
 // 0 if the user may not run transactions, or if the target is too old to report its partitions.
@@ -241,7 +242,7 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
   const auto database = mapping.target_of(mapping.only().value_or(0)).value_or(0);
   auto capacity = read_capacity(to, database);
   if (!capacity) {
-    return tl::unexpected(capacity.error());
+    return std::unexpected(capacity.error());
   }
   RestorePlan plan(to, database, {capacity->partitions, to.info.merging.contains(database)});
   SampleRequests samples;
@@ -272,7 +273,7 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
                    : Result<void>();
       })
       .and_then([&to] { return to.console.check_interrupted(); })
-      .map([&plan] { return std::move(plan); });
+      .transform([&plan] { return std::move(plan); });
 }
 
 // Updates the capacity. Near a node's limits, only a sample that is newer than this call counts.
@@ -283,7 +284,7 @@ Result<void> RestorePlan::check_nodes(Capacity& capacity) const {
     std::this_thread::sleep_for(kReportDelay);
   }
   return read_capacity(to_, database_)
-      .map([&capacity](Capacity current) { capacity = std::move(current); })
+      .transform([&capacity](Capacity current) { capacity = std::move(current); })
       .and_then([&] { return fit_key_memory(source_, capacity); })
       .and_then([&] { return fit_disks(source_, capacity); });
 }
@@ -295,7 +296,7 @@ Result<void> RestorePlan::await_release() const {
     const auto capacity =
         to_.console.check_interrupted().and_then([this] { return read_capacity(to_, database_); });
     if (!capacity) {
-      return tl::unexpected(capacity.error());
+      return std::unexpected(capacity.error());
     }
     if (fits_beside_present_keys(source_, *capacity) ||
         std::chrono::steady_clock::now() >= deadline) {

@@ -21,7 +21,7 @@ Result<NodeFigures> look_at(const client::Endpoint& node) {
   client::Client client({.endpoints = {node}, .request_timeout = 5s});
   const auto reply = client.call(kInfo, client::Repeat::kHarmless);
   if (!reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   if (client::has_error_code(*reply, ErrorCode::kNoPerm)) {
     return fail(ErrorCode::kNoPerm);

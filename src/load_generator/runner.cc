@@ -260,7 +260,7 @@ Result<std::vector<std::optional<NodeFigures>>> Run::look() const {
     if (!found && found.error().code != ErrorCode::kIo &&
         found.error().code != ErrorCode::kLoginRefused &&
         found.error().code != ErrorCode::kNoPerm) {
-      return tl::unexpected(found.error());
+      return std::unexpected(found.error());
     }
     figures.push_back(found ? std::optional(*found) : std::nullopt);
   }
@@ -270,7 +270,7 @@ Result<std::vector<std::optional<NodeFigures>>> Run::look() const {
 Result<Measured> Run::measure() {
   const auto before = look();
   if (!before) {
-    return tl::unexpected(before.error());
+    return std::unexpected(before.error());
   }
   Measured measured;
   const auto cpu = cpu_seconds();
@@ -298,17 +298,17 @@ Result<Measured> Run::measure() {
 Result<Measured> Run::run() {
   const auto targets = resolve(options_.targets);
   if (!targets) {
-    return tl::unexpected(targets.error());
+    return std::unexpected(targets.error());
   }
   const auto login = client::find_login();
   if (!login) {
-    return tl::unexpected(login.error());
+    return std::unexpected(login.error());
   }
   login_ = *login;
   if (const auto trust = client::find_trust()) {
     auto tls = net::TlsClient::load(trust->authority, trust->certificate, trust->key);
     if (!tls) {
-      return tl::unexpected(tls.error());
+      return std::unexpected(tls.error());
     }
     tls_ = std::move(*tls);
   }
@@ -317,7 +317,7 @@ Result<Measured> Run::run() {
   signals_.add(SIGTERM);
   watch_signals();
   if (auto prepared = prepare(); !prepared) {
-    return tl::unexpected(std::move(prepared.error()));
+    return std::unexpected(std::move(prepared.error()));
   }
   if (interrupted_) {
     return fail(ErrorCode::kIo, "interrupted before anything was measured");

@@ -54,7 +54,7 @@ Result<FeedRequest> parse_feed_request(std::span<const ByteView> args,
     } else if (has_value && same_word(args[i], "EVENTS")) {
       const auto events = parse_feed_events(args[++i]);
       if (!events) {
-        return tl::unexpected(events.error());
+        return std::unexpected(events.error());
       }
       definition.events = *events;
     } else if (has_value && same_word(args[i], "MAXBYTES")) {

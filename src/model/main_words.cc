@@ -24,7 +24,7 @@ Result<Keyspace> describe_main(const MainWords& main, std::size_t members) {
   const auto level_word = main.level.value_or("linearizable");
   const auto level = parse_main_level(level_word);
   if (!level) {
-    return tl::unexpected(level.error());
+    return std::unexpected(level.error());
   }
   std::vector<std::string> words;
   const auto add = [&](const char* name, const auto& value) {

@@ -480,7 +480,7 @@ Server::~Server() = default;
 
 Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
   return create(std::move(options)).and_then([](std::unique_ptr<Server> server) {
-    return server->listen().map([&server] { return std::move(server); });
+    return server->listen().transform([&server] { return std::move(server); });
   });
 }
 
@@ -489,7 +489,7 @@ Result<void> Server::listen() { return impl_->listen(); }
 Result<std::unique_ptr<Server>> Server::create(ServerOptions options) {
   std::unique_ptr<Server> server(new Server(std::move(options)));
   if (auto opened = server->impl_->open(); !opened) {
-    return tl::unexpected(opened.error());
+    return std::unexpected(opened.error());
   }
   return server;
 }

@@ -99,7 +99,7 @@ Result<void> TestNode::fault(ByteView command, Now now) {
   }
   const auto parsed = parse_fault(words, kMembers);
   if (!parsed) {
-    return tl::unexpected(parsed.error());
+    return std::unexpected(parsed.error());
   }
   faults_changed_ = true;
   faults_.apply(*parsed, 1, now.mono);

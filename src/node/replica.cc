@@ -26,7 +26,7 @@ Result<std::unique_ptr<Node>> Node::open(const Options& options, const store::St
                                          Connections& connections, Now now) {
   auto replica = std::make_unique<Replica>(options, connections, now);
   if (const auto restored = replica->restore(store); !restored) {
-    return tl::unexpected(restored.error());
+    return std::unexpected(restored.error());
   }
   return replica;
 }

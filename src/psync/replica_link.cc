@@ -43,7 +43,7 @@ Result<ReplicationState> replication_state(const SourceServer& server) {
     return open.ask({"INFO", "replication"});
   });
   if (!info) {
-    return tl::unexpected(info.error());
+    return std::unexpected(info.error());
   }
   const auto fields = status::decode_info(info->text);
   if (!fields.master_repl_offset) {
@@ -76,20 +76,20 @@ Result<ReplicaLink> ReplicaLink::open(const SourceServer& server) {
     return fail(ErrorCode::kIo, "the source: {}", connection.error().detail);
   }
   ReplicaLink link(std::move(*connection));
-  return link.log_in(server.login).map([&link] { return std::move(link); });
+  return link.log_in(server.login).transform([&link] { return std::move(link); });
 }
 
 Result<void> ReplicaLink::send(std::initializer_list<ByteView> request) {
   Bytes bytes;
   wire::append_request(request, bytes);
-  return connection_.send(bytes, kSourceSilenceTimeout).map_error([](const Error& error) {
+  return connection_.send(bytes, kSourceSilenceTimeout).transform_error([](const Error& error) {
     return Error{error.code, "the source disconnected: " + error.detail};
   });
 }
 
 Result<wire::Reply> ReplicaLink::ask(std::initializer_list<ByteView> request) {
   return send(request).and_then([this] {
-    return connection_.receive(kSourceConnectTimeout).map_error([](const Error& error) {
+    return connection_.receive(kSourceConnectTimeout).transform_error([](const Error& error) {
       return Error{ErrorCode::kIo, fmt::format("the source did not reply ({}); if it uses TLS, the "
                                                "URL must begin with rediss://",
                                                error.detail)};
@@ -97,7 +97,7 @@ Result<wire::Reply> ReplicaLink::ask(std::initializer_list<ByteView> request) {
   });
 }
 
-tl::unexpected<Error> ReplicaLink::refusal(ByteView command, ByteView error) const {
+std::unexpected<Error> ReplicaLink::refusal(ByteView command, ByteView error) const {
   const auto* hint =
       error.starts_with("NOAUTH") ? " Put the password in the URL, or in KVORUM_SOURCE_PASSWORD."
       : error.starts_with("NOMASTERLINK") ? ". This replica has lost its primary."
@@ -142,7 +142,7 @@ Result<void> ReplicaLink::acknowledge(std::uint64_t offset) {
 
 Result<void> ReplicaLink::receive_more() {
   auto earlier = std::exchange(unread_, {});
-  return receive().map([&](ByteView bytes) { unread_ = std::move(earlier.append(bytes)); });
+  return receive().transform([&](ByteView bytes) { unread_ = std::move(earlier.append(bytes)); });
 }
 
 // While it prepares the snapshot, the server sends empty lines.
@@ -159,7 +159,7 @@ Result<Bytes> ReplicaLink::read_line(const OnProgress& on_progress) {
     }
     if (const auto received = on_progress(0, 0).and_then([this] { return receive_more(); });
         !received) {
-      return tl::unexpected(received.error());
+      return std::unexpected(received.error());
     }
   }
 }
@@ -246,7 +246,7 @@ Result<std::optional<Snapshot>> ReplicaLink::resume(const Position& position,
   return request_sync(true, position.id, std::to_string(position.offset + 1), on_progress)
       .and_then([&](const Bytes& reply) -> Result<std::optional<Snapshot>> {
         if (!reply.starts_with(kContinue)) {
-          return accept_full_sync(reply, on_progress).map([](Snapshot snapshot) {
+          return accept_full_sync(reply, on_progress).transform([](Snapshot snapshot) {
             return std::optional(std::move(snapshot));
           });
         }

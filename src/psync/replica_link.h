@@ -47,7 +47,7 @@ class ReplicaLink {
   // An ordinary command, before the synchronization.
   Result<wire::Reply> ask(std::initializer_list<ByteView> request);
   // The error kRefused, for an error reply.
-  tl::unexpected<Error> refusal(ByteView command, ByteView error) const;
+  std::unexpected<Error> refusal(ByteView command, ByteView error) const;
 
   // Requests a full synchronization, and downloads the snapshot.
   Result<Snapshot> fetch_snapshot(bool with_stream, const OnProgress& on_progress);

@@ -20,7 +20,7 @@ constexpr int kMaxGzipLayers = 3;  // a download may compress a compressed file 
 constexpr std::size_t kCopiedBlockBytes = std::size_t{2} << 20;
 constexpr ByteView kGzipSignature = "\x1f\x8b";
 
-tl::unexpected<Error> input_error(const std::string& path) {
+std::unexpected<Error> input_error(const std::string& path) {
   return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
 }
 

@@ -35,7 +35,7 @@ Result<SourceServer> parse_source_url(std::string_view url, std::string_view pas
   const auto login =
       parse_user_info(url.substr(0, at == std::string_view::npos ? 0 : at), password);
   if (!login) {
-    return tl::unexpected(login.error());
+    return std::unexpected(login.error());
   }
   auto address = url.substr(at + 1);
   address.remove_suffix(address.ends_with('/') ? 1 : 0);

@@ -15,7 +15,7 @@ std::string temp_directory() {
   return named != nullptr && *named != '\0' ? named : "/var/tmp";  // /tmp is often in memory
 }
 
-tl::unexpected<Error> temp_file_error() {
+std::unexpected<Error> temp_file_error() {
   const std::string reason = std::strerror(errno);
   return fail(ErrorCode::kIo, "a temporary file in {}: {}; set TMPDIR to another directory",
               temp_directory(), reason);

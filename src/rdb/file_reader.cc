@@ -69,7 +69,7 @@ class FileReader {
   Result<Footer> read() {
     const auto version = read_version(file_);
     if (!version) {
-      return tl::unexpected(version.error());
+      return std::unexpected(version.error());
     }
     key_.value.version = *version;
     key_.value.templates = &templates_;
@@ -96,7 +96,7 @@ class FileReader {
  private:
   std::size_t offset() const { return file_.size() - in_.rest().size(); }
 
-  tl::unexpected<Error> explained_error() const {
+  std::unexpected<Error> explained_error() const {
     const auto& error = in_.error();
     if (in_.is_truncated()) {
       return fail(error.code, "the file is truncated or damaged: it ends in a record, at byte {}{}",
@@ -107,7 +107,7 @@ class FileReader {
                   error.code == ErrorCode::kFormat ? " or too new" : "", offset(), failed_key_,
                   error.detail);
     }
-    return tl::unexpected(error);
+    return std::unexpected(error);
   }
 
   void skip_lengths(int count) {
@@ -221,7 +221,9 @@ class FileReader {
     if (!in_.ok()) {
       failed_key_ = fmt::format(", in key {} of database {}", shown(key_.name), key_.database);
     } else if (visitor_.on_key) {
-      visitor_.on_key(key_).map_error([this](const Error& error) { in_.stop(error); });
+      if (const auto visited = visitor_.on_key(key_); !visited) {
+        in_.stop(visited.error());
+      }
     }
     key_.deadline_ms.reset();
   }
@@ -240,13 +242,13 @@ class FileReader {
 }  // namespace
 
 Result<void> read_file(ByteView file, const ReadOptions& options, const FileVisitor& visitor) {
-  return FileReader(file, options, visitor).read().map([](const auto&) {});
+  return FileReader(file, options, visitor).read().transform([](const auto&) {});
 }
 
 Result<void> check_file(ByteView file, const ReadOptions& options, const FileVisitor& visitor) {
   const auto footer = FileReader(file, options, visitor).read();
   if (!footer || footer->checksum == 0) {
-    return footer.map([](const auto&) {});
+    return footer.transform([](const auto&) {});
   }
   Checksum checksum;
   Input in(file.substr(0, footer->offset), options);
@@ -256,7 +258,7 @@ Result<void> check_file(ByteView file, const ReadOptions& options, const FileVis
   if (checksum.value() != footer->checksum) {
     in.reject("the file is damaged: its checksum does not match");
   }
-  return in.ok() ? Result<void>() : tl::unexpected(in.error());
+  return in.ok() ? Result<void>() : std::unexpected(in.error());
 }
 
 }  // namespace kvorum::rdb

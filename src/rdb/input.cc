@@ -73,7 +73,9 @@ void Input::check_and_report(std::uint64_t count) {
   }
   unreported_ = 0;
   if (ok() && options_.on_progress) {
-    options_.on_progress(rest_).map_error([this](const Error& error) { stop(error); });
+    if (const auto reported = options_.on_progress(rest_); !reported) {
+      stop(reported.error());
+    }
   }
 }
 

@@ -53,6 +53,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace kvorum::rdb;
   const kvorum::ByteView bytes(reinterpret_cast<const char*>(data), size);
   open_payload(bytes);
-  check_file(bytes, kFuzzOptions, {.on_key = check_round_trip}).has_value();
+  static_cast<void>(check_file(bytes, kFuzzOptions, {.on_key = check_round_trip}));
   return 0;
 }

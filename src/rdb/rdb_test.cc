@@ -264,7 +264,7 @@ TEST(Rdb, HashesTakeTheirFieldNamesFromTemplates) {
     text += fmt::format("{}={} ", item.name, item.value);
   };
   const auto on_key = [&](const Key& key) {
-    return read_value(key.value, {}, {.on_item = on_item}).map([](const auto&) {});
+    return read_value(key.value, {}, {.on_item = on_item}).transform([](const auto&) {});
   };
   EXPECT_TRUE(check_file(file_of(definition + keys, "REDIS0015"), {}, {.on_key = on_key}));
   EXPECT_EQ(text, "id=5 name=ann id=5 name=ann ");

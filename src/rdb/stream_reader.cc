@@ -239,7 +239,7 @@ Result<Producers> read_producers(const EncodedValue& stream, const ReadOptions& 
   if (stream.encoding >= Encoding::kStreamWithProducers) {
     StreamReader(input, stream.encoding, Visitor(), &producers).read();
   }
-  return input.ok() ? Result<Producers>(std::move(producers)) : tl::unexpected(input.error());
+  return input.ok() ? Result<Producers>(std::move(producers)) : std::unexpected(input.error());
 }
 
 }  // namespace kvorum::rdb

@@ -61,7 +61,7 @@ class ValkeyWriter {
       flush_if_full();
     };
     if (const auto read = read_value(key.value, options_, {.on_item = add_field}); !read) {
-      status_ = tl::unexpected(read.error());
+      status_ = std::unexpected(read.error());
     }
   }
 

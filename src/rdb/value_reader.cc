@@ -343,7 +343,7 @@ Result<ValueInfo> read_value(const EncodedValue& value, const ReadOptions& optio
   if (!input.rest().empty()) {
     input.reject("there are bytes after the value");
   }
-  return input.ok() ? Result<ValueInfo>(std::move(info)) : tl::unexpected(input.error());
+  return input.ok() ? Result<ValueInfo>(std::move(info)) : std::unexpected(input.error());
 }
 
 std::string skip_module_data(Input& input) {

@@ -60,8 +60,8 @@ class Interpreter {
     int reference = LUA_NOREF;  // in the registry
   };
 
-  tl::expected<const Compiled*, Outcome> load(ByteView id, ByteView text, bool is_library,
-                                              Host* host) {
+  std::expected<const Compiled*, Outcome> load(ByteView id, ByteView text, bool is_library,
+                                               Host* host) {
     auto& cache = is_library ? libraries_ : scripts_;
     if (const auto known = cache.find(id); known != cache.end()) {
       return &known->second;
@@ -69,10 +69,10 @@ class Interpreter {
     Compiled compiled;
     read_first_line(text, is_library, state_.is_v5, compiled);
     if (!compiled.error.empty()) {
-      return tl::unexpected(failure(std::move(compiled.error)));
+      return std::unexpected(failure(std::move(compiled.error)));
     }
     if (text.starts_with(LUA_SIGNATURE[0])) {
-      return tl::unexpected(failure(compile_error(is_library, "it is no text")));
+      return std::unexpected(failure(compile_error(is_library, "it is no text")));
     }
     state_.begin(host, kMaxLoadBytes, text.size() > kLongTextBytes);
     auto error = protect([&] {
@@ -91,10 +91,10 @@ class Interpreter {
       error = stack_check_error(state_.failed_stack_check);
     } else if (stop != State::Stop::kNone) {
       const bool by_host = stop == State::Stop::kRequested && host != nullptr;
-      return tl::unexpected(by_host ? Outcome{End::kStopped, {}} : failure(kLoadLimitError));
+      return std::unexpected(by_host ? Outcome{End::kStopped, {}} : failure(kLoadLimitError));
     }
     if (!error.empty()) {
-      return tl::unexpected(failure(std::move(error)));
+      return std::unexpected(failure(std::move(error)));
     }
     return &cache.emplace(id, std::move(compiled)).first->second;
   }
@@ -148,7 +148,7 @@ class Interpreter {
   Result<Library> read_library(ByteView id, ByteView text) {
     const auto compiled = load(id, text, true, nullptr);
     if (!compiled) {
-      return tl::unexpected(Error{ErrorCode::kScript, compiled.error().error});
+      return std::unexpected(Error{ErrorCode::kScript, compiled.error().error});
     }
     auto library = (*compiled)->library;
     prepare_for(RunKind::kLoading);
@@ -166,7 +166,7 @@ class Interpreter {
       }
     }
     if (!error.empty()) {
-      return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+      return std::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
     return library;
   }

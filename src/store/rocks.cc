@@ -25,7 +25,7 @@ Error RocksStore::stop(const rocksdb::Status& status, ByteView doing) {
 
 Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
   if (failed_) {
-    return tl::unexpected(*failed_);
+    return std::unexpected(*failed_);
   }
   pacer_.on_log_write();
   if (auto moved = continue_move(); !moved) {
@@ -91,7 +91,7 @@ Result<std::uint32_t> RocksStore::append(rocksdb::WriteBatch& batch, bool sync) 
   options.sync = sync || before.bytes == 0;
   environment_.files().expect_sync(options.sync);
   if (const auto status = db_->Write(options, &batch); !status.ok()) {
-    return tl::unexpected(stop(status, "writing to"));
+    return std::unexpected(stop(status, "writing to"));
   }
   CHECK_LE(end.bytes, UINT32_MAX);
   since_rotate_ += bytes_of(batch);
@@ -114,7 +114,7 @@ Result<std::uint32_t> RocksStore::append(rocksdb::WriteBatch& batch, bool sync) 
   }
   if (!options.sync) {
     if (auto synced = sync_log(); !synced) {
-      return tl::unexpected(std::move(synced.error()));
+      return std::unexpected(std::move(synced.error()));
     }
   }
   return 0;
@@ -125,7 +125,7 @@ Result<void> RocksStore::commit(bool sync) {
   const auto record = append(builder_.batch(), sync);
   disk_->put_back();
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   builder_.on_written();
   const auto file = environment_.files().end().file;
@@ -167,7 +167,7 @@ bool RocksStore::is_flushing() const {
 
 Result<void> RocksStore::sync_log() {
   if (const auto status = db_->SyncWAL(); !status.ok()) {
-    return tl::unexpected(stop(status, "syncing"));
+    return std::unexpected(stop(status, "syncing"));
   }
   mark_.synced = last_sequence_;
   return {};
@@ -203,7 +203,7 @@ Result<void> RocksStore::rotate() {
   flush.wait = false;
   flush.allow_write_stall = true;
   if (const auto status = db_->Flush(flush, families_); !status.ok()) {
-    return tl::unexpected(stop(status, "flushing"));
+    return std::unexpected(stop(status, "flushing"));
   }
   since_rotate_ = 0;
   rotated_at_ = std::chrono::steady_clock::now();
@@ -242,7 +242,7 @@ Result<void> RocksStore::remove_old_logs() {
     }
     bool removed = false;
     if (const auto status = environment_.files().remove(number, removed); !status.ok()) {
-      return tl::unexpected(stop(status, "removing old logs of"));
+      return std::unexpected(stop(status, "removing old logs of"));
     }
     if (!removed) {
       break;
@@ -256,7 +256,7 @@ Result<void> RocksStore::remove_old_logs() {
 
 Result<void> RocksStore::write_synced(rocksdb::WriteBatch& batch) {
   const auto record = append(batch, true);
-  return record ? Result<void>() : tl::unexpected(record.error());
+  return record ? Result<void>() : std::unexpected(record.error());
 }
 
 }  // namespace kvorum::store

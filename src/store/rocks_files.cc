@@ -126,7 +126,7 @@ Result<void> RocksStore::read_log_of_writes(std::uint32_t number, bool newest, s
   const auto name = log_path(number);
   const auto whole_file = read_file(name, room);
   if (!whole_file) {
-    return tl::unexpected(whole_file.error());
+    return std::unexpected(whole_file.error());
   }
   const auto bytes = *whole_file;
   std::string problem;
@@ -221,7 +221,7 @@ Result<void> RocksStore::keep_copy(const Tail& tail) {
   std::string room;
   const auto whole = read_file(tail.file, room);
   if (!whole) {
-    return tl::unexpected(whole.error());
+    return std::unexpected(whole.error());
   }
   const auto name = tail.file.substr(tail.file.find_last_of("/-") + 1);  // "000042", with an ending
   const auto copy = at(name.substr(0, name.find('.'))).append(kTornEnding);

@@ -134,7 +134,7 @@ Result<void> RocksStore::stage(const std::vector<const Batch*>& batches, const S
     disk_->put_back();
     return fail(ErrorCode::kDiskFull, "{}: {}", options_.path, status.ToString());
   }
-  return status.ok() ? Result<void>() : tl::unexpected(stop(status, "ingesting a table into"));
+  return status.ok() ? Result<void>() : std::unexpected(stop(status, "ingesting a table into"));
 }
 
 void RocksStore::prepare_ingest(const std::vector<PartitionId>& partitions) {
@@ -151,13 +151,13 @@ void RocksStore::prepare_ingest(const std::vector<PartitionId>& partitions) {
 Result<void> RocksStore::check_ingestions() {
   const auto ids = mark_.previous ? partitions() : std::vector<PartitionId>();
   if (!ids) {
-    return tl::unexpected(ids.error());
+    return std::unexpected(ids.error());
   }
   for (const auto id : *ids) {
     const auto needed = get(kData, keys::needed_ingestion_key(id));
     const auto found = get(kData, keys::ingestion_key(id));
     if (!needed || !found) {
-      return tl::unexpected(needed ? found.error() : needed.error());
+      return std::unexpected(needed ? found.error() : needed.error());
     }
     if (*found < *needed) {
       return fail(ErrorCode::kCorrupt, "{}: a checkpoint of partition {} is missing", options_.path,
@@ -171,7 +171,7 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
   const Contents contents(checkpoint.batch);
   const auto last = get(kData, keys::ingestion_key(contents.record.partition));
   if (!last) {
-    return tl::unexpected(last.error());
+    return std::unexpected(last.error());
   }
   if (!checkpoint.withdrawn) {
     set_data_bytes(contents.record.partition, contents.record.data_bytes);
@@ -219,7 +219,7 @@ Result<bool> Ingester::ingest(const Checkpoint& checkpoint, const Target& target
   if (status.IsAborted() || status.IsInvalidArgument() || lacks_space) {
     return false;
   }
-  return tl::unexpected(
+  return std::unexpected(
       Error{ErrorCode::kIo, fmt::format("writing {}: {}", path_, status.ToString())});
 }
 

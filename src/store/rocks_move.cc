@@ -84,7 +84,7 @@ Result<void> RocksStore::move_next(std::size_t max_bytes) {
     const auto file = log_file(place->file);
     if (!file) {
       failed_ = file.error();
-      return tl::unexpected(file.error());
+      return std::unexpected(file.error());
     }
     stored.push_back({*file, entry.index, *place});
     owners.push_back(entry.partition);

@@ -189,7 +189,7 @@ Result<void> RocksStore::check_families() {
   return fresh_ && !options_.create ? cut_short() : Result<void>();
 }
 
-tl::unexpected<Error> RocksStore::cut_short() const {
+std::unexpected<Error> RocksStore::cut_short() const {
   return fail(ErrorCode::kCorrupt, "{} has no format record: its creation was interrupted",
               options_.path);
 }
@@ -262,7 +262,7 @@ void RocksStore::close() {
 Result<void> RocksStore::check_format() {
   const auto found = get(kMeta, Bytes(keys::kFormatKey));
   if (!found) {
-    return tl::unexpected(found.error());
+    return std::unexpected(found.error());
   }
   if (!*found) {
     fresh_ = options_.create && db_->GetLatestSequenceNumber() == 0;
@@ -362,7 +362,7 @@ Result<void> RocksStore::check_seal() {
   if (replayed_seal_ != 0) {
     const auto sealed = get(kMeta, keys::seal_key(replayed_seal_));
     if (!sealed) {
-      return tl::unexpected(sealed.error());
+      return std::unexpected(sealed.error());
     }
     if (!*sealed) {
       return fail(ErrorCode::kCorrupt, "{}: tables written before {} records are missing",
@@ -380,7 +380,7 @@ Result<void> RocksStore::check_seal() {
 Result<std::unique_ptr<Store>> open_rocks(const RocksOptions& options) {
   auto store = std::make_unique<RocksStore>(options);
   if (auto opened = store->open(); !opened) {
-    return tl::unexpected(std::move(opened.error()));
+    return std::unexpected(std::move(opened.error()));
   }
   return store;
 }

@@ -155,7 +155,7 @@ Result<std::vector<PartitionId>> RocksStore::partitions() const {
 Result<HardState> RocksStore::hard_state(PartitionId partition) const {
   const auto bytes = get(kMeta, keys::partition_key(keys::kHardStatePrefix, partition));
   if (!bytes) {
-    return tl::unexpected(bytes.error());
+    return std::unexpected(bytes.error());
   }
   const auto state = *bytes ? keys::decode_hard_state(**bytes) : HardState{};
   if (!state) {
@@ -249,7 +249,7 @@ Result<std::vector<Entry>> RocksStore::read_log(PartitionId partition, Index fro
       }
       const auto file = log_file(place->file);
       if (!file) {
-        return tl::unexpected(file.error());
+        return std::unexpected(file.error());
       }
       stored.push_back({*file, index, *place});
     }
@@ -258,7 +258,7 @@ Result<std::vector<Entry>> RocksStore::read_log(PartitionId partition, Index fro
   const auto done = visit_entries(
       stored, [&](std::size_t, ByteView, Entry entry) { entries.push_back(std::move(entry)); });
   if (!done) {
-    return tl::unexpected(done.error());
+    return std::unexpected(done.error());
   }
   return entries;
 }
@@ -314,7 +314,7 @@ Result<std::vector<std::optional<Bytes>>> RocksStore::find_rows(
     if (statuses[i].ok() && values[i].size() == SplitValues::kPieceBytes) {
       auto value = find_long_row(whole[i]);
       if (!value) {
-        return tl::unexpected(value.error());
+        return std::unexpected(value.error());
       }
       found[i] = std::move(*value);
     } else if (statuses[i].ok()) {

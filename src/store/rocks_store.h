@@ -55,8 +55,8 @@ inline Error error_of(const rocksdb::Status& status, ByteView doing) {
   return Error{damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
                fmt::format("{}: {}", doing, status.ToString())};
 }
-inline tl::unexpected<Error> failed(const rocksdb::Status& status, ByteView doing) {
-  return tl::unexpected(error_of(status, doing));
+inline std::unexpected<Error> failed(const rocksdb::Status& status, ByteView doing) {
+  return std::unexpected(error_of(status, doing));
 }
 
 inline ByteView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
@@ -182,7 +182,7 @@ class RocksStore final : public Store {
   Result<void> open_with(bool read_only);
   void close();
   bool is_peeking() const { return options_.peeks && !fresh_ && db_ != nullptr; }
-  tl::unexpected<Error> cut_short() const;
+  std::unexpected<Error> cut_short() const;
 
   int merged_files_usually() const;
   FreeSpace::Backlog backlog() const;

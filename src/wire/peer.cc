@@ -429,7 +429,7 @@ Result<std::optional<Frame>> FrameParser::unwrap() {
   pb::Head head;
   return decode_head(ByteView(wrapped).substr(kFramePrefixBytes), head)
       .and_then([&head](ByteView body) { return decode_frame(head, body); })
-      .map([](Frame frame) { return std::optional(std::move(frame)); });
+      .transform([](Frame frame) { return std::optional(std::move(frame)); });
 }
 
 // `bytes` is what follows the prefix, its checksum verified.
@@ -437,17 +437,17 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
   pb::Head head;
   const auto body = decode_head(bytes, head);
   if (!body) {
-    return tl::unexpected(body.error());
+    return std::unexpected(body.error());
   }
   if (head.kind() == pb::KIND_PART) {
-    return add_part(*body, head.payload_bytes()).map([] { return std::optional<Frame>(); });
+    return add_part(*body, head.payload_bytes()).transform([] { return std::optional<Frame>(); });
   }
   const bool has_payload = has_parts() && payload_.size() == payload_bytes_;
   if (head.kind() == pb::KIND_HEARTBEATS && !has_payload) {
     return heartbeats_
         .decode(NodeId(head.from()), NodeId(head.to()), WallMs(head.wall_ms()),
                 head.has_send_times(), *body)
-        .map([] { return std::optional<Frame>(); });
+        .transform([] { return std::optional<Frame>(); });
   }
   if (head.kind() == pb::KIND_MARK && !has_payload) {
     ++marks_;
@@ -458,11 +458,11 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
   }
   auto frame = decode_frame(head, *body);
   if (!frame) {
-    return tl::unexpected(frame.error());
+    return std::unexpected(frame.error());
   }
   if (has_payload) {
     if (const auto attached = attach_payload(*frame); !attached) {
-      return tl::unexpected(attached.error());
+      return std::unexpected(attached.error());
     }
   }
   return std::optional<Frame>(std::move(*frame));
@@ -471,7 +471,7 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
 Result<std::optional<Frame>> FrameParser::next() {
   while (!error_) {
     if (!heartbeats_.empty()) {
-      Result<std::optional<Frame>> frame(tl::in_place, std::in_place,
+      Result<std::optional<Frame>> frame(std::in_place, std::in_place,
                                          std::in_place_type<PeerMessage>);
       auto& [partition, message] = std::get<PeerMessage>(**frame);
       partition = heartbeats_.take(message);
@@ -504,7 +504,7 @@ Result<std::optional<Frame>> FrameParser::next() {
       return frame;
     }
   }
-  return tl::unexpected(*error_);
+  return std::unexpected(*error_);
 }
 
 }  // namespace kvorum::wire

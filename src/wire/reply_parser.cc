@@ -54,7 +54,7 @@ Result<std::optional<Reply>> ReplyParser::next() {
         return std::optional(std::move(value));
     }
   }
-  return tl::unexpected(error_);
+  return std::unexpected(error_);
 }
 
 // Takes finished arrays off the stack. True: the outermost one is complete, and in `value`.

@@ -45,7 +45,7 @@ std::optional<Command> parse(const std::vector<Bytes>& args, std::size_t max_val
 kv::MakeTranslate script_parser() {
   return [](ByteView, std::size_t max_value_bytes) {
     return [max_value_bytes](std::span<const ByteView> args) {
-      return node::parse_in_script(args, max_value_bytes).map([](const node::Parsed& parsed) {
+      return node::parse_in_script(args, max_value_bytes).transform([](const node::Parsed& parsed) {
         return parsed.command;
       });
     };

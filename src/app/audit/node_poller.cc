@@ -80,7 +80,7 @@ class NodePoller {
         first_error = connected.error();
       }
     }
-    return tl::unexpected(first_error.value_or(Error{ErrorCode::kIo, "it was removed"}));
+    return std::unexpected(first_error.value_or(Error{ErrorCode::kIo, "it was removed"}));
   }
 
   // Counts slices of silence instead of time, which also passes while this process is suspended.
@@ -94,7 +94,7 @@ class NodePoller {
         return parser.next();
       });
       if (!reply) {
-        return tl::unexpected(reply.error());
+        return std::unexpected(reply.error());
       }
       if (*reply) {
         return std::move(**reply);
@@ -123,7 +123,7 @@ class NodePoller {
 
   Result<MemberTable> read_members() {
     members_read_at_ = state_.now();
-    return call({"KV.MEMBERS", "LIST"}).map(parse_member_table);
+    return call({"KV.MEMBERS", "LIST"}).transform(parse_member_table);
   }
 
   // From outside the nodes' network, a member's address can lead to another node.
@@ -162,12 +162,12 @@ class NodePoller {
     if (!state_.prefix.empty()) {
       args.emplace_back(state_.prefix);
     }
-    return call(args).map([](const wire::Reply&) {});
+    return call(args).transform([](const wire::Reply&) {});
   }
 
   Result<void> start() {
     collector_.emplace(state_.history, state_.now());
-    return send_sample().map([this] {
+    return send_sample().transform([this] {
       const std::lock_guard lock(state_.mutex);
       add_gap();
       state_.nodes[node_] = {std::nullopt, true};
@@ -184,7 +184,7 @@ class NodePoller {
           const std::lock_guard lock(state_.mutex);
           return collector_->add(batch, sent, received);
         })
-        .map([&] { recorded_until_ = sent; });
+        .transform([&] { recorded_until_ = sent; });
   }
 
   // Succeeds when it has read everything up to the end of the audit.
@@ -200,7 +200,7 @@ class NodePoller {
       if (sample_ != wanted_sample()) {
         step = send_sample();
       } else if (state_.now() - members_read_at_ >= kMembersInterval) {
-        step = read_members().map([this](const MemberTable& table) { share_members(table); });
+        step = read_members().transform([this](const MemberTable& table) { share_members(table); });
       }
     }
     return step;

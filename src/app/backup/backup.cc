@@ -90,7 +90,7 @@ class NodeSource {
     const std::array<ByteView, 2> request{"KV.BACKUP", "NEXT"};
     for (; open_ < depth_; ++open_) {
       if (const auto sent = client_.send(request); !sent) {
-        return tl::unexpected(sent.error());
+        return std::unexpected(sent.error());
       }
     }
     --open_;
@@ -130,7 +130,7 @@ int take_backup(BackupFlags& flags) {
   // A piece is written only after its check, so a pipe never gets the end of a backup that fails.
   Bytes last_piece;
   const auto download = [&] {
-    return file.write(last_piece).and_then([&] { return node.next(); }).map([&](Bytes bytes) {
+    return file.write(last_piece).and_then([&] { return node.next(); }).transform([&](Bytes bytes) {
       last_piece = bytes;
       return bytes;
     });

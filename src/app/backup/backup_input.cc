@@ -55,7 +55,7 @@ Result<void> BackupInput::add(ByteView bytes, const Consumer& consumer) {
   while (true) {
     const auto frame = decoder_.next();
     if (!frame || !*frame) {
-      return frame.map([](const auto&) {});
+      return frame.transform([](const auto&) {});
     }
     note(**frame);
     if (auto consumed = consumer(**frame); !consumed) {

@@ -35,7 +35,7 @@ bool is_below_a_file(const std::filesystem::path& directory) {
          error == std::errc::not_a_directory;
 }
 
-tl::unexpected<Error> target_not_empty(const std::filesystem::path& directory) {
+std::unexpected<Error> target_not_empty(const std::filesystem::path& directory) {
   return fail(ErrorCode::kConfig, "{} is not empty; a restore never overwrites data",
               directory.string());
 }
@@ -132,7 +132,7 @@ Result<ClusterConfig> RestoreTarget::choose_config(const node::BackupHeader& hea
   options.nodes = options.nodes.value_or(header.nodes);
   options.databases = static_cast<std::uint32_t>(std::max<std::ptrdiff_t>(
       std::ranges::count_if(header.keyspaces.keyspaces, &Keyspace::is_database), 1));
-  return new_config(options).map([&header](ClusterConfig config) {
+  return new_config(options).transform([&header](ClusterConfig config) {
     config.max_value_bytes = header.max_value_bytes;
     return config;
   });
@@ -221,11 +221,11 @@ Result<void> RestoreTarget::open_store(NodeId node, const std::filesystem::path&
     filled_.push_back(directory);
   }
   if (!store) {
-    return tl::unexpected(store.error());
+    return std::unexpected(store.error());
   }
   store_of_[node] = stores_.emplace_back(std::move(*store)).get();
   return node::identify(*store_of_[node], config_.cluster, node, Incarnation(draw()))
-      .map([](const node::Identity&) {});
+      .transform([](const node::Identity&) {});
 }
 
 Result<void> RestoreTarget::finish() {

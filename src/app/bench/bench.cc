@@ -32,7 +32,7 @@ Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
   if (const auto path = address.config_path(); !path.empty()) {
     const auto config = load_config(path);
     if (!config) {
-      return tl::unexpected(config.error());
+      return std::unexpected(config.error());
     }
     trust_nodes(*config);
     for (const auto& node : config->nodes) {
@@ -51,7 +51,7 @@ Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
     }
     auto target = parse_endpoint(text, kFirstPort, "bench");
     if (!target) {
-      return tl::unexpected(std::move(target.error()));
+      return std::unexpected(std::move(target.error()));
     }
     options.targets.push_back(std::move(*target));
   }

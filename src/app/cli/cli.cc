@@ -47,7 +47,7 @@ Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
   if (config) {
     trust_nodes(*config);
   } else if (!address.config.empty() || (!address.data.empty() && !names_node)) {
-    return tl::unexpected(config.error());
+    return std::unexpected(config.error());
   }
   if (auto applied = trust_environment(Environment(process_variables())).and_then([&] {
         return apply_url(address);

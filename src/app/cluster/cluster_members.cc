@@ -64,7 +64,7 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
     return next_node(config, std::max(table.next_id, config.nodes.back().id.next()));
   });
   if (!node) {
-    return tl::unexpected(node.error());
+    return std::unexpected(node.error());
   }
   const auto id = node->id;
   if (auto added = add_to_zone(dir, config, id, zone); !added) {
@@ -76,11 +76,11 @@ Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin
       });
   if (!started) {
     if (const auto table = admin.members(); table && table->find(id) == nullptr) {
-      dir.erase_nodes({id});
+      static_cast<void>(dir.erase_nodes({id}));
     }
     return started;
   }
-  return wait_unlocked(dir, admin, id, false).map([&](const MemberTable&) {
+  return wait_unlocked(dir, admin, id, false).transform([&](const MemberTable&) {
     const auto zones = dir.zones();
     fmt::print("node {} has joined{}: redis-cli {}{}\n", id.value(),
                zones.contains(id) ? " zone " + zones.at(id) : "",
@@ -100,7 +100,7 @@ Result<void> remove_node(ClusterDir& dir, Admin& admin, NodeId id, bool force, b
         }
         return dir.erase_nodes({id});
       })
-      .map([&] {
+      .transform([&] {
         fmt::print("node {} is removed; its data directory {} is no longer needed\n", id.value(),
                    dir.data_path(id));
       });

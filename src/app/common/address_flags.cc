@@ -110,9 +110,9 @@ Result<void> apply_url(ClusterAddress& address) {
 }
 
 Result<void> resolve_address(ClusterAddress& address) {
-  return trust_cluster(address.config_path()).and_then([&] { return apply_url(address); }).map([&] {
-    select_node(address);
-  });
+  return trust_cluster(address.config_path())
+      .and_then([&] { return apply_url(address); })
+      .transform([&] { select_node(address); });
 }
 
 std::vector<client::Endpoint> candidate_endpoints(const ClusterAddress& address) {

@@ -26,7 +26,7 @@ OutputFile::~OutputFile() {
   }
 }
 
-tl::unexpected<Error> OutputFile::failure(ErrorCode code) const {
+std::unexpected<Error> OutputFile::failure(ErrorCode code) const {
   return fail(code, "{}: {}", shown_, std::strerror(errno));
 }
 
@@ -74,7 +74,7 @@ Result<void> OutputFile::commit() {
   if (partial_.empty()) {
     return {};
   }
-  return rename_to(target_.string()).map([this] {
+  return rename_to(target_.string()).transform([this] {
     ::unlink((target_.string() + kIncompleteSuffix).c_str());
   });
 }
@@ -84,7 +84,7 @@ Result<std::string> OutputFile::commit_incomplete() {
     return "the output";
   }
   const auto name = target_.string() + kIncompleteSuffix;
-  return rename_to(name).map([&name] { return std::string(name); });
+  return rename_to(name).transform([&name] { return std::string(name); });
 }
 
 Result<void> OutputFile::rename_to(const std::string& name) {

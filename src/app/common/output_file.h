@@ -27,7 +27,7 @@ class OutputFile {
 
  private:
   Result<void> rename_to(const std::string& name);
-  tl::unexpected<Error> failure(ErrorCode code = ErrorCode::kIo) const;
+  std::unexpected<Error> failure(ErrorCode code = ErrorCode::kIo) const;
 
   std::string shown_;
   std::filesystem::path target_;

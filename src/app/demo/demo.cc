@@ -81,7 +81,7 @@ bool was_unavailable(const lab::RunRecord& record, std::uint32_t node) {
 Result<void> run_demo_scenario(const Demo& demo, const DemoRun& run, const std::string& folder) {
   const auto scenario = scenario_of(demo, run);
   if (!scenario) {
-    return tl::unexpected(scenario.error());
+    return std::unexpected(scenario.error());
   }
   Narrator::say(
       fmt::format("== Starting {} nodes: {} ==", scenario->nodes, to_string(scenario->level)));
@@ -90,7 +90,7 @@ Result<void> run_demo_scenario(const Demo& demo, const DemoRun& run, const std::
     return play_narrated(demo, *scenario, *stage, narrator);
   });
   if (!record) {
-    return tl::unexpected(std::move(record.error()));
+    return std::unexpected(std::move(record.error()));
   }
   lab::judge(lab::history_of(*record), kDemoCheckBudget, *record);
   for (const auto& reads : scenario->expect.once) {
@@ -133,7 +133,7 @@ Result<void> run_demo_session(const Demo& demo, const std::string& folder) {
             })
             .and_then([&](const auto& stage) { return run_shell_steps(demo, *stage); });
     if (!occurred || *occurred) {
-      return occurred.map([&](bool) { Narrator::say(demo.conclusion); });
+      return occurred.transform([&](bool) { Narrator::say(demo.conclusion); });
     }
   }
   return fail(ErrorCode::kGeneric, "the outcome did not occur in {} attempts", kDemoAttempts);

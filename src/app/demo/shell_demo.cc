@@ -132,7 +132,7 @@ Result<bool> run_shell_steps(const Demo& demo, ProcessStage& stage) {
       const bool kills = step.action == kKill;
       const auto verb = kills ? lab::FaultVerb::kKill : lab::FaultVerb::kRestart;
       if (auto done = stage.act(verb, NodeId(step.node)); !done) {
-        return tl::unexpected(std::move(done.error()));
+        return std::unexpected(std::move(done.error()));
       }
       Narrator::show(fmt::format("node {} {}", step.node, kills ? "got SIGKILL" : "is running"));
     } else {

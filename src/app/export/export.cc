@@ -91,10 +91,10 @@ Result<ExportSummary> write_export(ByteView export_bytes, bool for_valkey, Outpu
   } else {
     for (rdb::Input input(export_bytes, options); written && !input.rest().empty();) {
       const auto piece = input.take(std::min(input.rest().size(), rdb::Input::kProgressBytes));
-      written = input.ok() ? write(piece) : tl::unexpected(input.error());
+      written = input.ok() ? write(piece) : std::unexpected(input.error());
     }
   }
-  return written.map([&summary] { return std::move(summary); });
+  return written.transform([&summary] { return std::move(summary); });
 }
 
 int report_no_export(const Error& error) {

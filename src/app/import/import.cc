@@ -40,7 +40,7 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
     const char* const password = std::getenv("KVORUM_SOURCE_PASSWORD");
     auto server = importer::parse_source_url(flags.sources[0], password != nullptr ? password : "");
     if (!server) {
-      return tl::unexpected(server.error());
+      return std::unexpected(server.error());
     }
     options.server = std::move(*server);
   } else if (options.follow) {

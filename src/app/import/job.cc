@@ -150,7 +150,7 @@ Result<void> Job::connect() {
     target_.emplace(std::move(target));
     return options_.only ? inspect_selection(*options_.only)
                          : inspect_target(*target_, options_.destinations, false)
-                               .map([this](TargetInfo info) { info_ = std::move(info); });
+                               .transform([this](TargetInfo info) { info_ = std::move(info); });
   });
 }
 
@@ -186,7 +186,7 @@ Result<void> Job::read_users() {
     return {};
   }
   return (options_.users ? fetch_users(*options_.server) : read_acl_file(options_.acl_file))
-      .map([this](std::vector<SourceUser> users) { source_users_ = std::move(users); });
+      .transform([this](std::vector<SourceUser> users) { source_users_ = std::move(users); });
 }
 
 // A destination of --map-db counts as imported even if the source has no keys for it.
@@ -198,7 +198,7 @@ Result<void> Job::plan_users(std::set<std::uint64_t> imported) {
     imported.insert(info_.mapping.target_of(mapping.first).value_or(mapping.first));
   }
   return UserImport::plan(*source_users_, *target_, info_, imported, options_.replace)
-      .map([this](UserImport users) { users_ = std::move(users); });
+      .transform([this](UserImport users) { users_ = std::move(users); });
 }
 
 Result<void> Job::copy_users() {
@@ -212,7 +212,8 @@ Result<void> Job::copy_users() {
       // Otherwise a later keyspace could take the number of a user's empty database.
       .and_then([this] { return create_databases(*target_, info_, users_->databases(), console_); })
       .and_then([this] { return users_->write(*target_, console_); })
-      .map([this](std::uint64_t count) { print_result("Imported " + counted(count, "user")); });
+      .transform(
+          [this](std::uint64_t count) { print_result("Imported " + counted(count, "user")); });
 }
 
 Result<void> Job::copy() {
@@ -254,7 +255,7 @@ Result<void> Job::copy_and_follow() {
   return download(*source_, true, console_)
       .and_then([&](Download shards) {
         return check(std::exchange(shards.parts, {})).and_then([&](const Dataset& dataset) {
-          return load(dataset).map(
+          return load(dataset).transform(
               [&] { follower.emplace(destination(), *source_, std::move(shards), dataset); });
         });
       })
@@ -263,7 +264,7 @@ Result<void> Job::copy_and_follow() {
 }
 
 Result<Dataset> Job::fetch() {
-  auto parts = source_ ? download(*source_, false, console_).map([](Download shards) {
+  auto parts = source_ ? download(*source_, false, console_).transform([](Download shards) {
     return std::move(shards.parts);
   })
                        : take_files();
@@ -273,7 +274,7 @@ Result<Dataset> Job::fetch() {
 Result<std::vector<Part>> Job::take_files() {
   if (!options_.only) {
     return open_source_files(options_.paths, console_).and_then([](std::vector<Part> files) {
-      return check_has_no_backup(files).map([&] { return std::move(files); });
+      return check_has_no_backup(files).transform([&] { return std::move(files); });
     });
   }
   auto files = std::exchange(files_, {});
@@ -281,7 +282,7 @@ Result<std::vector<Part>> Job::take_files() {
     return files;
   }
   return convert_backup(files[0], *backup_keyspace_, WallMs(target_->now_ms()), console_)
-      .map([](Part converted) {
+      .transform([](Part converted) {
         std::vector<Part> parts;
         parts.push_back(std::move(converted));
         return parts;
@@ -304,7 +305,7 @@ Result<Dataset> Job::check(std::vector<Part> parts) {
       .and_then([this](Dataset dataset) {
         return info_.check_databases(dataset.summary().scope.databases, !options_.verify_only)
             .and_then([&] { return check_selection_has_data(dataset.summary()); })
-            .map([&] { return std::move(dataset); });
+            .transform([&] { return std::move(dataset); });
       });
 }
 
@@ -330,7 +331,7 @@ Result<void> Job::load(const Dataset& dataset) {
                                   {options_.target, backup_keyspace_, options_.replace,
                                    options_.follow || dataset.summary().commands > 0});
     if (!made) {
-      return tl::unexpected(made.error());
+      return std::unexpected(made.error());
     }
     plan.emplace(std::move(*made));
   }
@@ -405,14 +406,14 @@ Result<void> Job::replay(const Dataset& dataset) {
       database = 0;
       replayer.restart(database);
       replayed = read_commands(part.file.bytes(), *part.commands_offset, options, replay_one)
-                     .map([](std::size_t) {});
+                     .transform([](std::size_t) {});
     }
   }
   replayed = target_->drain().and_then([&] { return replayed; });
   const auto restored = activate_ttls(destination());
   state_ =
       fmt::format("The target has an incomplete copy{}. {}", restored ? "" : kNoExpiry, kStartOver);
-  return (replayed ? restored : replayed).map([&] {
+  return (replayed ? restored : replayed).transform([&] {
     print_result(fmt::format("Replayed {}", counted(replayer.writes(), "write")));
   });
 }
@@ -446,7 +447,7 @@ Result<void> Job::follow(Follower& follower) {
 
 Result<void> Job::finish_cutover(Follower& follower) {
   const auto complete = [&] {
-    return follower.count_late_writes().map([&](std::uint64_t late) {
+    return follower.count_late_writes().transform([&](std::uint64_t late) {
       if (late > 0) {
         console_.omit("at least " + counted(late, "write"),
                       "the source was written after the cutover");
@@ -484,7 +485,7 @@ Result<void> Job::finish_cutover(Follower& follower) {
 Result<void> Job::verify(const Dataset& dataset) {
   const bool exact_deadlines = !(options_.follow && dataset.summary().has_relative_ttls);
   Verifier verifier(*target_, info_, console_, exact_deadlines);
-  return verifier.verify(dataset, scope_of(dataset)).map([&] {
+  return verifier.verify(dataset, scope_of(dataset)).transform([&] {
     differences_ = verifier.differences();
     if (differences_ == 0) {
       print_result(fmt::format("Verified {}: no differences", counted(verifier.keys(), "key")));

@@ -50,9 +50,9 @@ Result<void> remove_node(Admin& admin, const MembersFlags& flags) {
   const NodeId node(flags.node);
   if (auto removed = admin.remove(node, flags.force, flags.ignore_zones);
       !removed || flags.no_wait) {
-    return removed.map([&] { fmt::print("node {} is being removed\n", flags.node); });
+    return removed.transform([&] { fmt::print("node {} is being removed\n", flags.node); });
   }
-  return admin.wait_until_settled(node, true).map([&](const MemberTable& table) {
+  return admin.wait_until_settled(node, true).transform([&](const MemberTable& table) {
     fmt::print("node {} is removed\n", flags.node);
     print_members(admin, table);
   });
@@ -72,7 +72,7 @@ Result<void> keep_node(Admin& admin, NodeId node) {
                   is_leaving ? "several nodes are being removed: name one" : "no node is leaving");
     }
     const auto id = fmt::to_string((node ? node : pending.front().id).value());
-    return admin.call({"KV.MEMBERS", "CANCEL", id}).map([&](const wire::Reply&) {
+    return admin.call({"KV.MEMBERS", "CANCEL", id}).transform([&](const wire::Reply&) {
       fmt::print("node {} {}\n", id,
                  is_leaving ? "stays: its removal is cancelled" : "is not being removed");
     });
@@ -87,7 +87,7 @@ Result<void> replace_node(Admin& admin, const MembersFlags& flags) {
   for (bool told = false;; std::this_thread::sleep_for(kJoinPollInterval)) {
     const auto table = wait_for_admission(admin, NodeId(flags.successor));
     if (!table) {
-      return tl::unexpected(table.error());
+      return std::unexpected(table.error());
     }
     const auto* successor = table->find(NodeId(flags.successor));
     if (successor->state != MemberState::kJoining && successor->state != MemberState::kActive) {
@@ -164,7 +164,7 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       }
       auto table = wait_for_admission(admin, node);
       return (table && wait->parsed() ? wait_until_ready(admin, node) : table)
-          .map([&](const MemberTable& shown) {
+          .transform([&](const MemberTable& shown) {
             (flags->json ? print_members_json : print_members)(admin, shown);
           });
     });

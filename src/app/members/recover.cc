@@ -173,7 +173,7 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
     }
     return check_links(surveys, plan)
         .and_then([&] { return check_silent(admin, list, plan.lost); })
-        .map([&] { return surveys; });
+        .transform([&] { return surveys; });
   });
 }
 
@@ -275,13 +275,13 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
     return survey_for_recovery(admin);
   });
   if (!shown) {
-    return tl::unexpected(shown.error());
+    return std::unexpected(shown.error());
   }
   const auto plan = node::RecoveryPlan::of(*shown);
   const auto choice = node::ReplicaChoice::of(*shown, flags.salvage);
   fmt::print("{}", describe_recovery(*shown, choice));
   if (auto agreed = check_consent(*shown, choice, flags); !agreed) {
-    return tl::unexpected(std::move(agreed.error()));
+    return std::unexpected(std::move(agreed.error()));
   }
   if (!flags.yes && !confirm("\nRecover the cluster?")) {
     return fail(ErrorCode::kGeneric, "nothing was changed");
@@ -330,7 +330,7 @@ Result<void> recover_local_cluster(const RecoverFlags& flags) {
         lost.insert(lost.end(), list.removed.begin(), list.removed.end());
         return dir.erase_nodes(lost);
       })
-      .map([&] {
+      .transform([&] {
         fmt::print("Add nodes with: {} cluster add{}\n", program_word(), data_flag(dir.shown()));
       });
 }
@@ -369,7 +369,7 @@ Result<void> reset_password(const std::string& path) {
       store::Batch batch;
       batch.operations.push_back(node::put_password_reset(hash));
       batch.sync = true;
-      return store->write({&batch}).map([&] {
+      return store->write({&batch}).transform([&] {
         fmt::print("New password of the user default: {}\n",
                    generated.empty() ? "the one in the environment" : generated);
         fmt::print("It takes effect when the node of {} next starts.\n", path);
@@ -394,7 +394,7 @@ Result<void> run_recover(RecoverFlags& flags) {
     return resolved;
   }
   Admin admin(flags.address.endpoint);
-  return recover(admin, flags).map([&](const MemberList& list) {
+  return recover(admin, flags).transform([&](const MemberList& list) {
     fmt::print("Add nodes with: kvorum server --join {} --data DIR\n", join_target(admin, list));
   });
 }

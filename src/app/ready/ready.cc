@@ -59,7 +59,7 @@ bool can_listen_on(const std::string& host) { return port_is_free(host, 0); }
 
 Result<void> read_listed_nodes(const std::string& path, const Environment& environment,
                                OwnServer& own) {
-  return load_config(path, environment, false).map([&](const ClusterConfig& config) {
+  return load_config(path, environment, false).transform([&](const ClusterConfig& config) {
     const auto id = environment.find("node");
     for (const auto& node : config.nodes) {
       if (!id || *id == std::to_string(node.id.value())) {
@@ -79,7 +79,7 @@ Result<OwnServer> describe_own_server(const ReadyFlags& flags, const Environment
   const auto path = named.empty() ? environment.find("config").value_or("") : named;
   if (auto read = path.empty() ? Result<void>() : read_listed_nodes(path, environment, own);
       !read) {
-    return tl::unexpected(std::move(read.error()));
+    return std::unexpected(std::move(read.error()));
   }
   if (own.binds_loopback) {  // such a server ignores the variables below
     return own;
@@ -97,7 +97,7 @@ Result<OwnServer> describe_own_server(const ReadyFlags& flags, const Environment
     const auto endpoint =
         parse_endpoint(text, own.port.value_or(own.default_port), variable_name(setting));
     if (!endpoint) {
-      return tl::unexpected(endpoint.error());
+      return std::unexpected(endpoint.error());
     }
     if (has_peers) {
       own.listed.push_back(*endpoint);

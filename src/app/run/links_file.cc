@@ -28,7 +28,7 @@ std::string delay_rules(const std::vector<lab::LinkDelay>& delays) {
 Result<ClusterLinks> ClusterLinks::read(const std::string& path, std::optional<Duration> unit) {
   const auto text = read_file(path);
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   lab::Scenario scenario;
   const auto parsed = lab::read_delay_file(*text, unit, scenario);

@@ -124,7 +124,7 @@ Result<std::string> read_log(const Log& log, const Committed& committed) {
   for (auto from = log.extent.first(); from <= last;) {
     const auto entries = log.store->read_log(log.partition, from, last, kReadBytes);
     if (!entries) {
-      return tl::unexpected(entries.error());
+      return std::unexpected(entries.error());
     }
     for (const auto& entry : *entries) {
       if (superseded(entry, log.partition, committed)) {
@@ -148,18 +148,18 @@ Result<std::vector<std::string>> read_orders(const std::vector<std::string>& dat
     options.path = path;
     auto store = store::open_rocks(options);
     if (!store) {
-      return tl::unexpected(std::move(store.error()));
+      return std::unexpected(std::move(store.error()));
     }
     const auto partitions = (*store)->partitions();
     if (!partitions) {
-      return tl::unexpected(partitions.error());
+      return std::unexpected(partitions.error());
     }
     logs.emplace_back();
     for (const auto partition : *partitions) {
       const auto extent = (*store)->log(partition);
       const auto hard = (*store)->hard_state(partition);
       if (!extent || !hard) {
-        return tl::unexpected(extent ? hard.error() : extent.error());
+        return std::unexpected(extent ? hard.error() : extent.error());
       }
       if (partition != kMetaPartition) {
         logs.back().push_back({store->get(), partition, *extent});
@@ -177,7 +177,7 @@ Result<std::vector<std::string>> read_orders(const std::vector<std::string>& dat
     for (const auto& log : node) {
       auto text = read_log(log, commits.at(log.partition));
       if (!text) {
-        return tl::unexpected(std::move(text.error()));
+        return std::unexpected(std::move(text.error()));
       }
       orders.back() += *text;
     }

@@ -25,7 +25,7 @@ namespace fs = std::filesystem;
 Result<void> read_links(const RunFlags& flags, lab::Scenario& scenario) {
   const auto text = read_file(flags.links);
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   auto read = lab::read_delay_file(*text, flags.unit, scenario);
   if (!read) {
@@ -38,7 +38,7 @@ Result<lab::Scenario> load(const RunFlags& flags) {
   const MemoryGuard guard(flags.scenario);
   const auto text = read_file(flags.scenario, kMaxScenarioBytes);
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   auto scenario = lab::parse_scenario(*text, fs::path(flags.scenario).stem().string());
   if (!scenario) {
@@ -46,7 +46,7 @@ Result<lab::Scenario> load(const RunFlags& flags) {
   }
   if (!flags.links.empty()) {
     if (auto read = read_links(flags, *scenario); !read) {
-      return tl::unexpected(std::move(read.error()));
+      return std::unexpected(std::move(read.error()));
     }
   }
   if (!flags.level.empty()) {

@@ -56,7 +56,7 @@ class Meter {
       read(NodeId(id));
     }
     if (error_) {
-      return tl::unexpected(*error_);
+      return std::unexpected(*error_);
     }
     lab::Cost sum;
     for (const auto& [process, counted] : by_process_) {
@@ -162,7 +162,7 @@ Result<void> measure_simulated(const lab::Scenario& scenario, const CompareOptio
   for (std::uint32_t i = 0; i < options.repeat; ++i) {
     auto record = lab::play_simulated(scenario, run_options(options, i, result));
     if (!record) {
-      return tl::unexpected(std::move(record.error()));
+      return std::unexpected(std::move(record.error()));
     }
     if (auto checked = check_run(std::move(*record), options, result); !checked) {
       return checked;
@@ -176,7 +176,7 @@ Result<void> measure_processes(const lab::Scenario& scenario, const CompareOptio
   const auto folder = options.folder / result.name();
   auto stage = ProcessStage::start(scenario, folder.string(), false);
   if (!stage) {
-    return tl::unexpected(std::move(stage.error()));
+    return std::unexpected(std::move(stage.error()));
   }
   Meter meter((*stage)->endpoints());
   (*stage)->before_silence([&meter](NodeId node) { meter.read(node); });
@@ -189,11 +189,11 @@ Result<void> measure_processes(const lab::Scenario& scenario, const CompareOptio
     const auto before = meter.total();
     auto record = lab::play(scenario, **stage, run_options(options, i, result));
     if (!record) {
-      return tl::unexpected(std::move(record.error()));
+      return std::unexpected(std::move(record.error()));
     }
     const auto after = meter.total();
     if (!before || !after) {
-      return tl::unexpected(before ? after.error() : before.error());
+      return std::unexpected(before ? after.error() : before.error());
     }
     record->cost = {after->messages - before->messages, after->syncs - before->syncs};
     if (auto checked = check_run(std::move(*record), options, result); !checked) {
@@ -248,7 +248,7 @@ Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std:
                                             : list == "true" ? lab::kDefaultVariants
                                                              : std::string_view(list));
   if (!variants) {
-    return tl::unexpected(variants.error());
+    return std::unexpected(variants.error());
   }
   ComparisonPlan plan;
   const auto& expect = scenario.expect;
@@ -268,7 +268,7 @@ Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std:
     } else if (is_all && variant.level != Level()) {  // the default level must always be possible
       plan.skipped.push_back("Skipped " + applied.error().detail);
     } else {
-      return tl::unexpected(std::move(applied.error()));
+      return std::unexpected(std::move(applied.error()));
     }
   }
   return plan;

@@ -120,7 +120,7 @@ Result<void> Runner::play_all(lab::Stage* stage) {
     }
     auto record = play_once(stage, seed_ + i);
     if (!record) {
-      return tl::unexpected(std::move(record.error()));
+      return std::unexpected(std::move(record.error()));
     }
     if (flags_.beside || flags_.json) {
       lab::add_play(*record, flags_.budget, side_);
@@ -154,7 +154,7 @@ Result<void> Runner::leave_orders(const ProcessStage& stage) {
       }
     }
   }
-  return orders ? Result<void>() : tl::unexpected(orders.error());
+  return orders ? Result<void>() : std::unexpected(orders.error());
 }
 
 // `once` is about all repetitions, so no single record has it.

@@ -34,9 +34,10 @@ std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& actio
   if (action.verb != lab::FaultVerb::kLinks) {
     return fmt::format("'{}' is not supported with --target", to_string(action.verb));
   }
-  const auto command = lab::parse_links(scenario, action.words).map([](const ExpandedFault& fault) {
-    return fault.commands.front();
-  });
+  const auto command =
+      lab::parse_links(scenario, action.words).transform([](const ExpandedFault& fault) {
+        return fault.commands.front();
+      });
   if (!command) {
     return command.error().detail;
   }
@@ -142,7 +143,7 @@ Result<std::vector<client::Endpoint>> parse_target(const std::string& url) {
     const auto end = std::min(list.find(',', at), list.size());
     const auto endpoint = parse_endpoint(list.substr(at, end - at), kRedisPort, "--target " + url);
     if (!endpoint) {
-      return tl::unexpected(endpoint.error());
+      return std::unexpected(endpoint.error());
     }
     if (std::find(endpoints.begin(), endpoints.end(), *endpoint) != endpoints.end()) {
       return fail(ErrorCode::kConfig, "--target {}: {} is listed twice", url, to_string(*endpoint));
@@ -164,7 +165,7 @@ TargetStage::TargetStage(const Target& target)
 Result<std::unique_ptr<TargetStage>> TargetStage::open(const lab::Scenario& scenario,
                                                        const Target& target) {
   if (auto fits = check(scenario, target); !fits) {
-    return tl::unexpected(std::move(fits.error()));
+    return std::unexpected(std::move(fits.error()));
   }
   std::unique_ptr<TargetStage> stage(new TargetStage(target));
   if (auto ready = stage->look(); !ready) {
@@ -177,8 +178,8 @@ Result<std::unique_ptr<TargetStage>> TargetStage::open(const lab::Scenario& scen
 TargetStage::~TargetStage() {
   if (ours_) {  // as well as it goes
     broken_.clear();
-    arrange();
-    ask_node(master_, {"FLUSHDB"}, client::Repeat::kNever);
+    static_cast<void>(arrange());
+    static_cast<void>(ask_node(master_, {"FLUSHDB"}, client::Repeat::kNever));
   }
 }
 
@@ -186,7 +187,7 @@ TargetStage::~TargetStage() {
 Result<void> TargetStage::look() {
   for (const auto id : running()) {
     if (const auto pong = ask_node(id, {"PING"}, client::Repeat::kHarmless); !pong) {
-      return tl::unexpected(pong.error());
+      return std::unexpected(pong.error());
     }
   }
   const auto role = ask_node(master_, {"ROLE"}, client::Repeat::kHarmless);
@@ -214,7 +215,7 @@ Result<void> TargetStage::await_replica(NodeId id) {
   const auto follows = [&]() -> Result<bool> {
     const auto role = ask_node(id, {"ROLE"}, client::Repeat::kHarmless);
     if (!role) {
-      return tl::unexpected(role.error());
+      return std::unexpected(role.error());
     }
     if (role->elements.size() < 4) {
       return fail(ErrorCode::kGeneric, "{} is not a replica", name);
@@ -251,7 +252,7 @@ Result<void> TargetStage::await(const std::function<Result<bool>()>& condition,
   while (true) {
     const auto holds = condition();
     if (!holds || *holds) {
-      return holds ? Result<void>() : tl::unexpected(holds.error());
+      return holds ? Result<void>() : std::unexpected(holds.error());
     }
     if (interrupted()) {
       return fail(ErrorCode::kGeneric, "interrupted");
@@ -321,7 +322,7 @@ Result<void> TargetStage::follow(NodeId id, NodeId master) {
     words = {"REPLICAOF", endpoint.host, fmt::to_string(endpoint.port)};
   }
   if (const auto reply = ask_node(id, words, client::Repeat::kHarmless); !reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   node(id).follows = master;
   return {};
@@ -371,14 +372,14 @@ Result<wire::Reply> TargetStage::search(const std::string& key) {
 
 Result<void> TargetStage::clear() {
   if (const auto reply = ask_node(master_, {"FLUSHDB"}, client::Repeat::kNever); !reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   const auto replicas = static_cast<std::int64_t>(running().size()) - 1;
   const auto patience = fmt::to_string(kTurn.count());
   const auto heard = [&]() -> Result<bool> {
     const auto count =
         ask_node(master_, {"WAIT", fmt::to_string(replicas), patience}, client::Repeat::kHarmless);
-    return count ? Result<bool>(count->integer >= replicas) : tl::unexpected(count.error());
+    return count ? Result<bool>(count->integer >= replicas) : std::unexpected(count.error());
   };
   return await(heard, "the replicas to sync with their master");
 }

@@ -28,7 +28,7 @@ Result<Announcement> parse_announcement(std::string_view text, const NodeConfig&
   }
   const auto endpoint = parse_endpoint(take_until(text, ','), self.resp_port, "--announce");
   if (!endpoint) {
-    return tl::unexpected(endpoint.error());
+    return std::unexpected(endpoint.error());
   }
   if (is_wildcard_host(endpoint->host)) {
     return fail(ErrorCode::kConfig, "--announce: clients cannot connect to {}", endpoint->host);

@@ -14,7 +14,7 @@ std::string announced(std::string_view text, std::uint16_t sentinel_port = 26379
   self.http_port = 9001;
   self.sentinel_port = sentinel_port;
   const auto address =
-      parse_announcement(text, self).map([](const Announcement& all) { return all.address; });
+      parse_announcement(text, self).transform([](const Announcement& all) { return all.address; });
   return address ? fmt::format("{} {} {}", address->client_text(), address->sentinel_port,
                                address->http_port)
                  : address.error().detail;

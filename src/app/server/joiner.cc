@@ -101,7 +101,7 @@ Result<ClusterConfig> Joiner::fetch_settings() {
                       [this] {
                         return admin_.call({"KV.MEMBERS", "SETTINGS"});
                       })
-      .map_error([this](const Error& error) {
+      .transform_error([this](const Error& error) {
         return Error{ErrorCode::kIo,
                      fmt::format("cannot join {}: {}", flags_.target, error.detail)};
       })
@@ -113,7 +113,7 @@ Result<ClusterConfig> Joiner::load_settings(const std::string& path) {
   std::error_code unreadable;
   const bool saved = std::filesystem::exists(settings_path(), unreadable);
   if (!target_) {
-    return tl::unexpected(target_.error());
+    return std::unexpected(target_.error());
   }
   if (path.empty() && saved && !is_data_directory(data_)) {
     return fail(
@@ -229,7 +229,7 @@ Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
   const auto tls = options.is_on() && config.tls_required ? net::Tls::load(options) : nullptr;
   const auto table = tls.and_then([this](const auto&) { return admin_.members(); });
   if (!table) {
-    return tl::unexpected(table.error());
+    return std::unexpected(table.error());
   }
   for (const auto& member : table->members) {
     const bool via_target = member.id == table->node && member.address.is_loopback();
@@ -283,7 +283,7 @@ Result<std::vector<Bytes>> Joiner::fetch_peer_passwords(const ClusterConfig& con
   if (reply.error().code == ErrorCode::kGeneric) {
     passwords.emplace_back();
   } else if (reply.error().code != ErrorCode::kNoPerm || !needs_none) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   return passwords;
 }
@@ -297,7 +297,7 @@ Result<void> Joiner::check_protected(const ClusterConfig& config, const BindAddr
                                         (!needs.peers && login->user != access::kDefaultUser));
     return !needs.any() || !config.password.empty() || login_counts
                ? Result<void>()
-               : tl::unexpected(node::unprotected(needs));
+               : std::unexpected(node::unprotected(needs));
   });
 }
 
@@ -338,7 +338,7 @@ Result<Admission> Joiner::request_admission(const ClusterConfig& config, NodeCon
         return std::move(*list);
       })
       .and_then([&](const MemberList& list) {  // as a member's, they stay valid
-        return fetch_peer_passwords(config).map([&](const auto& passwords) {
+        return fetch_peer_passwords(config).transform([&](const auto& passwords) {
           return Admission{list, passwords};
         });
       });
@@ -399,7 +399,7 @@ Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, 
   if (!existed && is_data_directory(data_)) {
     std::filesystem::remove_all(data_, ignored);
   }
-  return tl::unexpected(std::move(admitted.error()));
+  return std::unexpected(std::move(admitted.error()));
 }
 
 }  // namespace kvorum::app

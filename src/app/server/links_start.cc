@@ -54,7 +54,7 @@ Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Du
                       return parse_config(delay_file_settings(described), path, environment);
                     });
   if (!config) {
-    return tl::unexpected(std::move(config.error()));
+    return std::unexpected(std::move(config.error()));
   }
   if (config->find(self) == nullptr) {
     return fail(ErrorCode::kConfig,

@@ -73,7 +73,7 @@ Result<PeerList> parse_peers(const std::string& text, std::optional<std::uint16_
   for (const auto& entry : split_list(text)) {
     auto peer = parse_endpoint(entry, 0, "--peers");
     if (!peer) {
-      return tl::unexpected(std::move(peer.error()));
+      return std::unexpected(std::move(peer.error()));
     }
     if (!is_peer_host(peer->host)) {
       return fail(ErrorCode::kConfig, "--peers: '{}' is not the name or address of one machine",

@@ -117,7 +117,7 @@ std::vector<PeerReport> ask_peers(const PeerList& peers) {
 }
 
 Result<void> set_aside_removed(const std::string& data, NodeId node) {
-  return set_aside(data, node).map([&](const std::string& path) {
+  return set_aside(data, node).transform([&](const std::string& path) {
     spdlog::warn(
         "node {} was removed from the cluster; its files are now in {}, which you can delete",
         node.value(), path);
@@ -188,7 +188,7 @@ Result<std::vector<NodeConfig>> PeerStarter::listed_nodes() const {
     id = id.next();
     auto node = describe_node(id, peer);
     if (!node) {
-      return tl::unexpected(std::move(node.error()));
+      return std::unexpected(std::move(node.error()));
     }
     nodes.push_back(std::move(*node));
   }
@@ -203,7 +203,7 @@ BindAddresses PeerStarter::bind_for(const std::string& host) const {
 
 Result<PeerStart> PeerStarter::finish(const std::string& settings, const NodeConfig& self,
                                       bool bootstraps) const {
-  return read_settings(settings, bootstraps).map([&](ClusterConfig config) {
+  return read_settings(settings, bootstraps).transform([&](ClusterConfig config) {
     std::erase_if(config.nodes, [&](const NodeConfig& node) { return node.id == self.id; });
     config.nodes.insert(std::ranges::lower_bound(config.nodes, self.id, {}, &NodeConfig::id), self);
     return PeerStart{std::move(config), self.id, bind_for(self.host).clients, peers_, bootstraps};
@@ -223,7 +223,7 @@ Result<PeerStart> PeerStarter::run() {
     config = read_settings(settings);
   }
   if (!config) {
-    return tl::unexpected(std::move(config.error()));
+    return std::unexpected(std::move(config.error()));
   }
   config_ = std::move(*config);
   config_.store = options_.store.empty() ? config_.store : options_.store;
@@ -238,7 +238,7 @@ Result<std::optional<PeerStart>> PeerStarter::resume() {
   const auto& data = options_.data;
   const auto state = finish_setting_aside(data).and_then([&] { return inspect_directory(data); });
   if (!state) {
-    return tl::unexpected(state.error());
+    return std::unexpected(state.error());
   }
   const auto& identity = state->identity;
   const auto& list = state->members;
@@ -254,7 +254,9 @@ Result<std::optional<PeerStart>> PeerStarter::resume() {
     return resume_as(*identity, list);
   }
   was_removed_ = true;
-  return set_aside_removed(data, identity->node).map([] { return std::optional<PeerStart>(); });
+  return set_aside_removed(data, identity->node).transform([] {
+    return std::optional<PeerStart>();
+  });
 }
 
 // A directory has no saved settings if it was restored, or used with --config.
@@ -265,12 +267,12 @@ Result<PeerStart> PeerStarter::resume_as(const node::Identity& identity,
   const bool saved = std::filesystem::exists(path, unreadable);
   auto cluster = config_;
   cluster.cluster = identity.cluster;
-  const auto settings = saved ? read_file(path) : listed_nodes().map([&](const auto& nodes) {
+  const auto settings = saved ? read_file(path) : listed_nodes().transform([&](const auto& nodes) {
     return lasting_settings(cluster, nodes);
   });
   const auto config = settings.and_then([&](const auto& text) { return read_settings(text); });
   if (!config) {
-    return tl::unexpected(config.error());
+    return std::unexpected(config.error());
   }
   const auto* member = list.find(identity.node);
   const auto* founder = config->find(identity.node);
@@ -309,12 +311,12 @@ client::Endpoint PeerStarter::current_address(const NodeAddress& stored) const {
 Result<PeerStart> PeerStarter::await_peers() {
   const auto tls = tls_options(config_);
   if (const auto usable = tls.is_on() ? net::Tls::load(tls) : nullptr; !usable) {
-    return tl::unexpected(usable.error());
+    return std::unexpected(usable.error());
   }
   auto pause = kFirstPeerPause;
   for (std::size_t round = 0;; ++round) {
     if (auto found = description_.address.empty() ? find_self() : Result<void>(); !found) {
-      return tl::unexpected(std::move(found.error()));
+      return std::unexpected(std::move(found.error()));
     }
     const auto reports = ask_peers(peers_);
     auto plan = plan_peer_start(description_, was_removed_, reports);
@@ -340,12 +342,12 @@ Result<PeerStart> PeerStarter::await_peers() {
 Result<void> PeerStarter::find_self() {
   const auto own = find_own_address(peers_, options_.host, options_.port, machine_);
   if (!own || (!*own && server_ != nullptr)) {
-    return own.map([](const auto&) {});
+    return own.transform([](const auto&) {});
   }
   const auto self = describe_node(
       NodeId(), own->value_or(client::Endpoint{"", options_.port.value_or(peers_.front().port)}));
   if (!self) {
-    return tl::unexpected(self.error());
+    return std::unexpected(self.error());
   }
   self_ = *self;
   const auto bind = bind_for(self_.host);
@@ -353,7 +355,7 @@ Result<void> PeerStarter::find_self() {
   if (const auto needs = password_needs(config_, bind);
       needs.any() && config_.password.empty() && (*own || !options_.bind.empty())) {
     if (login_passwords().empty()) {
-      return tl::unexpected(node::unprotected(needs));
+      return std::unexpected(node::unprotected(needs));
     }
     obstacle_ = "cannot bootstrap one: " + node::unprotected(needs).detail;
   }
@@ -377,7 +379,7 @@ Result<void> PeerStarter::find_self() {
                               description_.encode(),
                               description_.encode_by_position()},
                              reason_)
-      .map([this](auto server) { server_ = std::move(server); });
+      .transform([this](auto server) { server_ = std::move(server); });
 }
 
 Result<PeerStart> PeerStarter::join(const PeerReport& target) {
@@ -397,7 +399,7 @@ Result<PeerStart> PeerStarter::join(const PeerReport& target) {
         const auto settings = lasting_settings(cluster, {self});
         const auto lasts = check_no_recovery(target, admission.members);
         return lasts.and_then([&] { return finish(settings, self, false); })
-            .map([&](PeerStart start) {
+            .transform([&](PeerStart start) {
               start.settings = settings;
               start.admission = admission;
               return start;
@@ -429,7 +431,7 @@ Result<PeerStart> PeerStarter::bootstrap(const std::vector<NodeConfig>& founders
   const auto settings = lasting_settings(cluster, founders);
   spdlog::info("all peers are empty: bootstrapping a cluster of {} as node {}", description_.peers,
                self.id.value());
-  return finish(settings, self, true).map([&](PeerStart start) {
+  return finish(settings, self, true).transform([&](PeerStart start) {
     start.settings = settings;
     return start;
   });
@@ -455,9 +457,9 @@ Result<std::unique_ptr<store::Store>> PeerStart::open(const std::string& data,
     saved = replace_file(saved_settings_path(data), settings);
   }
   if (store && saved && admission) {
-    saved = admission->save(**store).map([&] { clear_removal_mark(data); });
+    saved = admission->save(**store).transform([&] { clear_removal_mark(data); });
   }
-  return saved ? std::move(store) : tl::unexpected(std::move(saved.error()));
+  return saved ? std::move(store) : std::unexpected(std::move(saved.error()));
 }
 
 Result<void> PeerStart::set_aside_if_dropped(const std::string& data) const {
@@ -474,7 +476,7 @@ Result<void> PeerStart::set_aside_if_dropped(const std::string& data) const {
         state.identity->node != node) {
       return {};
     }
-    return set_aside_removed(data, node).map([] {
+    return set_aside_removed(data, node).transform([] {
       spdlog::warn("start this node again to join the cluster under a new id");
     });
   });

@@ -134,7 +134,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   ReservedPorts ports;
   if (auto reserved = has_data_to_load(flags, config) ? ports.reserve(flags, self) : Result<void>();
       !reserved) {
-    return tl::unexpected(std::move(reserved.error()));
+    return std::unexpected(std::move(reserved.error()));
   }
   auto reporter = report_loading(flags, config, self);
   auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_addresses())
@@ -142,19 +142,19 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
                : config.store == "mem" ? store::open_mem()
                                        : open_data_directory(flags.data, config);
   if (!store) {
-    return tl::unexpected(std::move(store.error()));
+    return std::unexpected(std::move(store.error()));
   }
   warn_of_strangers(**store, config);
   const auto identity = node::identify(**store, config.cluster, self.id, Incarnation(draw()));
   if (!identity) {
-    return tl::unexpected(identity.error());
+    return std::unexpected(identity.error());
   }
   const auto raised = std::make_shared<RaisedSizes>();
   const auto announced = std::make_shared<AnnouncedAddresses>();
   auto server = net::Server::create(with_member_check(
       **store, server_options(flags, config, self, *identity, raised, announced)));
   if (!server) {
-    return tl::unexpected(std::move(server.error()));
+    return std::unexpected(std::move(server.error()));
   }
   auto options = node_options(config, self, *identity, flags);
   options.on_value_limit = [raised](std::size_t bytes) { raised->value_bytes = bytes; };
@@ -175,7 +175,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.bind = flags.bind;
   const auto trace = TraceFile::open(flags.trace, self.id, config.main);
   if (!trace) {
-    return tl::unexpected(trace.error());
+    return std::unexpected(trace.error());
   }
   trace::ActivityLog activity(self.id, activity_printer());
   const node::Charge log_memory((*server)->memory().shared(), node::MemoryKind::kOutput,
@@ -183,7 +183,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.observer = *trace ? &(*trace)->observer() : flags.verbose ? &activity : nullptr;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
-    return tl::unexpected(std::move(node.error()));
+    return std::unexpected(std::move(node.error()));
   }
   if (flags.links_start) {
     flags.links_start->set_delays(**node);
@@ -191,7 +191,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   reporter.reset();
   ports.release();
   if (auto listening = (*server)->listen(); !listening) {
-    return tl::unexpected(std::move(listening.error()));
+    return std::unexpected(std::move(listening.error()));
   }
   log_start(flags, config, self, options);
   node::Disk disk(**store, [] { return net::Loop::now().mono; });

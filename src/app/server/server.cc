@@ -118,7 +118,7 @@ Result<NodeConfig> find_self(const ServerFlags& flags, const ClusterConfig& conf
   if (found == nullptr) {
     return fail(ErrorCode::kConfig, "{} has no node {}", flags.config, flags.node);
   }
-  return check_without(flags, config).map([found] { return *found; });
+  return check_without(flags, config).transform([found] { return *found; });
 }
 
 void choose_ports(ServerFlags& flags, NodeConfig& self) {

@@ -256,7 +256,7 @@ int Sweep::conclude() {
 Result<sim::Options> read_scenario(const std::string& path) {
   const auto text = read_file(path);
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   auto options = lab::from_json(*text);
   if (!options) {

@@ -448,7 +448,7 @@ class CsvReader {
     }
   }
 
-  tl::unexpected<Error> bad_time(const Row& row) const {
+  std::unexpected<Error> bad_time(const Row& row) const {
     return source_.error(row.line, "the time must be a number of milliseconds, not '{}'",
                          row.cells[kMsCell]);
   }

@@ -84,7 +84,7 @@ void append_edn(const Form& form, std::string& out) {
 
 Result<std::optional<Form>> EdnReader::next() {
   if (auto skipped = skip(0); !skipped) {
-    return tl::unexpected(skipped.error());
+    return std::unexpected(skipped.error());
   }
   if (rest_.empty()) {
     if (entered_ != '\0') {
@@ -96,7 +96,7 @@ Result<std::optional<Form>> EdnReader::next() {
     rest_.remove_prefix(1);
     entered_ = '\0';
     if (auto skipped = skip(0); !skipped) {
-      return tl::unexpected(skipped.error());
+      return std::unexpected(skipped.error());
     }
     if (!rest_.empty()) {
       return source_.error(line_, "unexpected data after the history");
@@ -132,7 +132,7 @@ Result<void> EdnReader::skip(int depth) {
       rest_.remove_prefix(2);
       const auto dropped = read(depth + 1);
       if (!dropped) {
-        return tl::unexpected(dropped.error());
+        return std::unexpected(dropped.error());
       }
       if (!*dropped) {
         return source_.error(line_, "nothing follows '#_'");
@@ -150,7 +150,7 @@ EdnReader::Answer EdnReader::read(int depth) {
     return source_.error(line_, "collections are nested more than {} deep", kDepth);
   }
   if (auto skipped = skip(depth); !skipped) {
-    return tl::unexpected(skipped.error());
+    return std::unexpected(skipped.error());
   }
   if (rest_.empty()) {
     return std::nullopt;
@@ -316,7 +316,7 @@ Result<void> read_edn(const Source& source, const std::string& prefix, History& 
   while (true) {
     const auto form = reader.next();
     if (!form) {
-      return tl::unexpected(form.error());
+      return std::unexpected(form.error());
     }
     if (!*form) {
       return events.finish();

@@ -21,7 +21,7 @@ namespace {
 constexpr unsigned kPiece = 1U << 20;
 constexpr unsigned kInflatedBytes = 1U << 16;  // at a time
 
-tl::unexpected<Error> too_large(const std::string& name) {
+std::unexpected<Error> too_large(const std::string& name) {
   return fail(ErrorCode::kTooLong, "{}: larger than the limit of 4 GiB", name);
 }
 

@@ -29,7 +29,7 @@ std::string_view trim(std::string_view text) {
 Result<std::optional<JsonItems::Item>> JsonItems::next() {
   if (!std::exchange(started_, true) && trim(rest_).starts_with('[')) {
     if (const auto split = split_array(); !split) {
-      return tl::unexpected(split.error());
+      return std::unexpected(split.error());
     }
   }
   if (taken_ < elements_.size()) {

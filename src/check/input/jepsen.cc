@@ -138,7 +138,7 @@ Result<void> JepsenEvents::add(const Event& event) {
   }
   const auto client = client_of(event);
   if (!client) {
-    return tl::unexpected(client.error());
+    return std::unexpected(client.error());
   }
   if (event.type == nullptr) {
     return source_.error(event.line, "the field 'type' is missing");
@@ -158,7 +158,7 @@ Result<void> JepsenEvents::add(const Event& event) {
     return complete(event, *client, time);
   }
   if (uninvoked_) {
-    return tl::unexpected(*uninvoked_);
+    return std::unexpected(*uninvoked_);
   }
   invoked_ = true;
   return invoke(event, *client, {time, events_});
@@ -171,10 +171,10 @@ Result<void> JepsenEvents::invoke_implicitly(const Event& event, std::uint32_t c
     uninvoked_ = source_
                      .error(event.line, "process {} completes an operation that it never invoked",
                             event.process != nullptr ? event.process->text : "0")
-                     .value();
+                     .error();
   }
   if (invoked_ || !event.is_map) {
-    return tl::unexpected(*uninvoked_);
+    return std::unexpected(*uninvoked_);
   }
   auto& last = completed_.try_emplace(client, Moment{first_time_, 0}).first->second;
   const auto start = std::exchange(last, {time, events_});
@@ -361,7 +361,7 @@ Result<void> JepsenEvents::read_step(const Form& step, Operation& out) {
   out.op = *op;
   out.key = history_.texts.add(bare(step.items[1]));
   if (*op == HistoryOp::kAppend) {
-    return element_text(step.items[2]).map([&](const auto& text) {
+    return element_text(step.items[2]).transform([&](const auto& text) {
       out.value = history_.texts.add(text);
     });
   }
@@ -376,7 +376,7 @@ Result<void> JepsenEvents::read_step_value(const Form& form, Text& out) {
   if (!form.is_list()) {
     return read_text(form, out);
   }
-  return list_text(form).map(
+  return list_text(form).transform(
       [&](const auto& text) { out = text.empty() ? kAbsent : history_.texts.add(text); });
 }
 

@@ -31,13 +31,13 @@ Result<void> JepsenEvents::read_workload_call(const Event& event, Open& open, Op
     call.key = value.is_pair() ? history_.texts.add(bare(value.items[0])) : call.key;
     const auto amount = read_amount(value.is_pair() ? &value.items[1] : &value, event.line);
     if (!amount) {
-      return tl::unexpected(amount.error());
+      return std::unexpected(amount.error());
     }
     call.by = *amount;
   } else if (workload_ == WorkloadKind::kSet && f.is_word("add")) {
     const auto element = element_text(value);
     if (!element) {
-      return tl::unexpected(element.error());
+      return std::unexpected(element.error());
     }
     call.op = HistoryOp::kAppend;
     call.value = history_.texts.add(*element);
@@ -70,7 +70,7 @@ Result<void> JepsenEvents::read_transfer(const Event& event, Operation call) {
   }
   const auto amount = read_amount(value.find("amount"), event.line);
   if (!amount) {
-    return tl::unexpected(amount.error());
+    return std::unexpected(amount.error());
   }
   call.op = HistoryOp::kIncr;
   call.exec = transactions_++;

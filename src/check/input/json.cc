@@ -95,7 +95,7 @@ Result<void> read_jepsen_json(const Source& source, const std::string& prefix, H
   while (true) {
     const auto item = items.next();
     if (!item) {
-      return tl::unexpected(item.error());
+      return std::unexpected(item.error());
     }
     if (!*item) {
       return events.finish();

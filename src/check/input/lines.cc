@@ -149,7 +149,7 @@ class LineReader {
     while (true) {
       const auto item = items.next();
       if (!item) {
-        return tl::unexpected(item.error());
+        return std::unexpected(item.error());
       }
       if (!*item) {
         return {};

@@ -170,16 +170,16 @@ Result<History> load(const std::vector<std::string>& paths, const LoadOptions& o
   for (const auto& path : paths) {
     const auto text = read_file(path);
     if (!text) {
-      return tl::unexpected(text.error());
+      return std::unexpected(text.error());
     }
     history.source += history.source.empty() ? path : ' ' + path;
     const auto prefix = paths.size() > 1 ? path + ':' : std::string();
     if (const auto done = read(*text, path, prefix, options.workload, history); !done) {
-      return tl::unexpected(done.error());
+      return std::unexpected(done.error());
     }
   }
   if (const auto done = finish(options, history); !done) {
-    return tl::unexpected(done.error());
+    return std::unexpected(done.error());
   }
   return history;
 }
@@ -190,13 +190,13 @@ Result<History> load_text(std::string_view bytes, const std::string& name,
   history.source = name;
   const auto text = padded(bytes, name);
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   if (auto done = read(*text, name, {}, options.workload, history); !done) {
-    return tl::unexpected(done.error());
+    return std::unexpected(done.error());
   }
   if (auto done = finish(options, history); !done) {
-    return tl::unexpected(done.error());
+    return std::unexpected(done.error());
   }
   return history;
 }

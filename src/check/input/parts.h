@@ -42,8 +42,8 @@ struct Source {
   WorkloadKind workload = WorkloadKind::kGeneral;  // that the text must contain
 
   template <class... Args>
-  tl::unexpected<Error> error(std::uint32_t line, fmt::format_string<Args...> text_of,
-                              Args&&... args) const {
+  std::unexpected<Error> error(std::uint32_t line, fmt::format_string<Args...> text_of,
+                               Args&&... args) const {
     return fail(ErrorCode::kSyntax, "{}:{}: {}", name, line,
                 fmt::format(text_of, std::forward<Args>(args)...));
   }

@@ -37,7 +37,7 @@ class FileReader {
       }
     }
     if (!item) {
-      return tl::unexpected(item.error());
+      return std::unexpected(item.error());
     }
     if (announced_ && *announced_ != history_.records()) {
       history_.coverage.notes.push_back(fmt::format(
@@ -200,7 +200,7 @@ class FileReader {
 
 Result<History> read_history(const Result<PaddedText>& text, const std::string& name) {
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   const Source source{text->view(), name};
   return FileReader(source).run();

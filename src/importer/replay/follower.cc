@@ -179,7 +179,7 @@ Result<void> Follower::reload(Stream& stream, Snapshot snapshot) {
 Result<bool> Follower::apply_next(Stream& stream) {
   auto piece = stream.spool->read();
   if (!piece) {
-    return tl::unexpected(piece.error());
+    return std::unexpected(piece.error());
   }
   for (const auto& event : piece->events) {
     to_.console.print(event);
@@ -192,7 +192,7 @@ Result<bool> Follower::apply_next(Stream& stream) {
   const auto applied = piece->snapshot ? reload(stream, std::move(*piece->snapshot))
                                        : apply_commands(stream, piece->bytes);
   stream.lag_bytes = stream.read.offset + piece->unread_bytes - stream.applied_offset;
-  return applied.map([&] { return !piece->bytes.empty() || piece->unread_bytes > 0; });
+  return applied.transform([&] { return !piece->bytes.empty() || piece->unread_bytes > 0; });
 }
 
 // A replica may lack the last writes of its primary, and notices a silent link only after a minute.
@@ -239,7 +239,7 @@ Result<void> Follower::approach_cutover(Stream& stream) {
     auto state = server.and_then([](const auto& found) { return replication_state(*found); });
     if (!state) {
       to_.console.status("Finishing: " + state.error().detail);
-      return state.error().code == ErrorCode::kRefused ? tl::unexpected(state.error())
+      return state.error().code == ErrorCode::kRefused ? std::unexpected(state.error())
                                                        : Result<void>();
     }
     if (!is_up_to_date(stream, *state)) {
@@ -370,7 +370,7 @@ Result<std::uint64_t> Follower::count_late_writes() {
       counted_all = count_late_writes(stream, count);
     }
   }
-  return counted_all.map([&count] { return count; });
+  return counted_all.transform([&count] { return count; });
 }
 
 }  // namespace kvorum::app::importer

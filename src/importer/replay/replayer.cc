@@ -93,7 +93,7 @@ Result<std::uint64_t> Replayer::open_database(std::uint64_t source_database) {
   if (!database || to_.info.databases.contains(*database)) {
     return database;
   }
-  return create_databases(to_.target, to_.info, {*database}, to_.console).map([&] {
+  return create_databases(to_.target, to_.info, {*database}, to_.console).transform([&] {
     return *database;
   });
 }
@@ -132,7 +132,7 @@ Result<void> Replayer::execute_write(Arguments command) {
   }
   const auto opened = open_database(database_);
   if (!opened) {
-    return tl::unexpected(opened.error());
+    return std::unexpected(opened.error());
   }
   target_database_ = *opened;
   ++writes_;
@@ -235,7 +235,7 @@ Result<void> Replayer::copy_to_database(Arguments command, std::uint64_t databas
   target.send({"PEXPIRETIME", command[1]}, [&](const wire::Reply& reply) {
     deadline_ms = std::max<std::int64_t>(reply.integer, 0);
   });
-  return target.drain().map([&] {
+  return target.drain().transform([&] {
     if (payload.type != wire::Reply::Type::kBulk) {
       return report_if_refused(command)(payload);
     }

@@ -84,7 +84,7 @@ class CommandReader {
   std::vector<ByteView> args_;
 };
 
-tl::unexpected<Error> malformed_command(ByteView file, std::size_t offset) {
+std::unexpected<Error> malformed_command(ByteView file, std::size_t offset) {
   const auto line_end = file.find_first_of("\r\n", offset);
   const bool lacks_crlf = file[offset] == '*' && line_end != ByteView::npos &&
                           !file.substr(line_end).starts_with("\r\n");
@@ -122,7 +122,7 @@ Result<std::size_t> read_commands(ByteView file, std::size_t offset,
       done = options.on_progress(reader.rest());
     }
     if (!done) {
-      return tl::unexpected(done.error());
+      return std::unexpected(done.error());
     }
     complete = in_transaction ? complete : offset;
   }

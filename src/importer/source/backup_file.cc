@@ -69,7 +69,7 @@ class BackupConverter {
         return checker.add(*read).and_then([&] { return add(*read); });
       });
       if (const auto written = added.and_then([this] { return flush(); }); !written) {
-        return tl::unexpected(written.error());
+        return std::unexpected(written.error());
       }
     }
     return finish();
@@ -152,8 +152,8 @@ auto with_name_of(const Part& backup) {
 Result<KeyspaceTable> read_backup_keyspaces(const Part& backup) {
   return BackupFrames(backup.file.bytes())
       .next()
-      .map([](const auto& frame) { return std::get<node::BackupHeader>(*frame).keyspaces; })
-      .map_error(with_name_of(backup));
+      .transform([](const auto& frame) { return std::get<node::BackupHeader>(*frame).keyspaces; })
+      .transform_error(with_name_of(backup));
 }
 
 Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs now,
@@ -167,10 +167,10 @@ Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs
                                  std::move(file), console)
               .run();
         })
-        .map([&](Snapshot converted) {
+        .transform([&](Snapshot converted) {
           return Part{std::move(converted), backup.name};
         })
-        .map_error(with_name_of(backup));
+        .transform_error(with_name_of(backup));
   });
 }
 

@@ -49,7 +49,7 @@ Result<void> Dataset::add_to_scope(std::uint64_t source_database) {
   if (!mapping_.includes(source_database)) {
     return {};
   }
-  return mapping_.target_of(source_database).map([this](std::uint64_t database) {
+  return mapping_.target_of(source_database).transform([this](std::uint64_t database) {
     summary_.scope.databases.insert(database);
   });
 }
@@ -123,7 +123,7 @@ Result<void> Dataset::check_commands(Part& part, const rdb::ReadOptions& options
   const auto file = part.file.bytes();
   const auto end = read_commands(file, *part.commands_offset, options, note);
   if (!end || *end == file.size()) {
-    return end.map([](std::size_t) {});
+    return end.transform([](std::size_t) {});
   }
   const bool is_last = std::all_of(&part + 1, parts_.data() + parts_.size(),
                                    [](const Part& later) { return later.file.bytes().empty(); });

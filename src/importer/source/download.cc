@@ -48,12 +48,12 @@ class Transfer {
     auto snapshot = link.and_then(
         [&](ReplicaLink& open) { return open.fetch_snapshot(with_stream, on_progress); });
     if (!snapshot) {
-      return tl::unexpected(snapshot.error());
+      return std::unexpected(snapshot.error());
     }
     if (!with_stream) {
       return Outcome{std::move(*snapshot), nullptr};
     }
-    return TempFile::create().map([&](TempFile file) {
+    return TempFile::create().transform([&](TempFile file) {
       auto locate = [own = std::move(source), shard]() mutable { return own.locate(shard); };
       return Outcome{
           std::move(*snapshot),
@@ -93,7 +93,7 @@ Result<void> download_together(const SourceCluster& source, const Layout& shards
     }
     auto outcome = transfers[i]->take();
     if (!outcome) {
-      return tl::unexpected(outcome.error());
+      return std::unexpected(outcome.error());
     }
     result.layout.push_back(shards[i]);
     result.parts.push_back(shard_part(std::move(outcome->snapshot), shards[i]));
@@ -142,7 +142,7 @@ Part shard_part(Snapshot snapshot, const Shard& shard) {
 Result<Download> download(SourceCluster& source, bool with_streams, Console& console) {
   auto layout = source.read_layout();
   if (!layout) {
-    return tl::unexpected(layout.error());
+    return std::unexpected(layout.error());
   }
   std::optional<std::chrono::steady_clock::time_point> give_up_at;
   while (true) {

@@ -45,7 +45,7 @@ Result<void> report_lost_settings(const Keyspace& original, const Dataset& datas
     to.target.send({"KV.POLICY", "LIST", name},
                    [&](const wire::Reply& reply) { policies = reply; });
   }
-  return to.target.drain().map([&] {
+  return to.target.drain().transform([&] {
     const auto omit = [&](ByteView setting, const std::string& command) {
       to.console.omit(fmt::format("{} of keyspace '{}'", setting, name), "set it with " + command);
     };

@@ -153,7 +153,7 @@ Result<Layout> SourceCluster::ask(const client::Endpoint& node) {
     return open.ask({"CLUSTER", "NODES"});
   });
   if (!nodes) {
-    return tl::unexpected(nodes.error());
+    return std::unexpected(nodes.error());
   }
   if (nodes->text.find("myself") != Bytes::npos) {
     mode_ = Mode::kCluster;
@@ -192,7 +192,7 @@ Result<Layout> SourceCluster::ask_any() {
     nodes_.erase(std::remove(nodes_.begin() + 1, nodes_.end(), node), nodes_.end());
     return layout;
   }
-  return tl::unexpected(*first_error);
+  return std::unexpected(*first_error);
 }
 
 Result<Layout> SourceCluster::read_layout() {
@@ -204,7 +204,7 @@ Result<Layout> SourceCluster::read_layout() {
   for (auto& shard : *layout) {
     const auto view = ask(shard.primary);
     if (!view && !is_unused(shard)) {
-      return tl::unexpected(view.error());
+      return std::unexpected(view.error());
     }
     if (view) {
       const auto own = std::ranges::find(*view, shard.primary, &Shard::primary);
@@ -216,7 +216,7 @@ Result<Layout> SourceCluster::read_layout() {
 }
 
 Result<std::optional<SourceServer>> SourceCluster::locate(const Shard& shard) {
-  return ask_any().map([&](const Layout& layout) -> std::optional<SourceServer> {
+  return ask_any().transform([&](const Layout& layout) -> std::optional<SourceServer> {
     auto found = std::ranges::find(layout, shard.slots, &Shard::slots);
     if (found == layout.end() || shard.slots.none()) {
       found = std::ranges::find_if(layout, [&shard](const Shard& other) {

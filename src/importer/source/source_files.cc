@@ -130,12 +130,14 @@ Result<std::vector<Part>> open_listed_files(const Path& manifest, ByteView text,
     }
     auto file = Snapshot::open(path, console);
     if (!file) {
-      return tl::unexpected(file.error());
+      return std::unexpected(file.error());
     }
     const bool has_snapshot = parts.empty() && begins_with_snapshot(file->bytes());
     parts.push_back({std::move(*file), path, has_snapshot});
   }
-  return check_manifest_is_current(manifest, *names).map([&parts] { return std::move(parts); });
+  return check_manifest_is_current(manifest, *names).transform([&parts] {
+    return std::move(parts);
+  });
 }
 
 bool begins_with_data(ByteView file) {
@@ -150,7 +152,7 @@ Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot fil
                 "{}: this is not an RDB file, an append-only file or a kvorum backup: {}", path,
                 bytes.empty() ? "it is empty" : "unpack it if it is an archive");
   }
-  return check_is_whole(path).map([&] {
+  return check_is_whole(path).transform([&] {
     std::vector<Part> parts;
     parts.push_back({std::move(file), path, has_snapshot});
     return parts;
@@ -282,7 +284,7 @@ Result<std::vector<Part>> open_path(const std::string& path, Console& console) {
                 "{}: the directory has several manifests; name the file to import", path);
   }
   return open_file(manifests[0].string(), console).and_then([&](std::vector<Part> parts) {
-    return check_is_newest(parts, manifests[0], path, console).map([&parts] {
+    return check_is_newest(parts, manifests[0], path, console).transform([&parts] {
       return std::move(parts);
     });
   });

@@ -63,7 +63,7 @@ Result<std::vector<SourceUser>> read_acl_file(const std::string& path) {
     return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
   }
   const auto text = read_text(file, kMaxAclFileBytes);
-  return text.and_then(parse_acl_lines).map_error([&path](const Error& error) {
+  return text.and_then(parse_acl_lines).transform_error([&path](const Error& error) {
     return Error{ErrorCode::kFormat, fmt::format("{}: {}", path, error.detail)};
   });
 }
@@ -72,7 +72,7 @@ Result<std::vector<SourceUser>> fetch_users(const SourceServer& server) {
   auto link = ReplicaLink::open(server);
   const auto list = link.and_then([](ReplicaLink& open) { return open.ask({"ACL", "LIST"}); });
   if (!list) {
-    return tl::unexpected(list.error());
+    return std::unexpected(list.error());
   }
   if (list->is_error()) {
     return link->refusal("ACL LIST", list->text);
@@ -81,7 +81,7 @@ Result<std::vector<SourceUser>> fetch_users(const SourceServer& server) {
   for (const auto& line : list->elements) {
     text.append(line.text).append("\n");
   }
-  return parse_acl_lines(text).map_error([](const Error& error) {
+  return parse_acl_lines(text).transform_error([](const Error& error) {
     return Error{error.code, "the source's ACL LIST: " + error.detail};
   });
 }

@@ -33,7 +33,7 @@ Result<void> StreamSpool::run(const std::stop_token& stop) {
   while (state_ == State::kConnected) {
     const auto reason = receive_until_broken(stop);
     if (!reason || stop.stop_requested()) {
-      return reason.map([](const auto&) {});
+      return reason.transform([](const auto&) {});
     }
     set_state(State::kReconnecting, fmt::format("Reconnecting, because {}", *reason));
     if (auto resumed = retry_resume(stop); !resumed) {
@@ -61,7 +61,7 @@ Result<std::string> StreamSpool::receive_until_broken(const std::stop_token& sto
       return bytes.error().detail;
     }
     if (const auto stored = file_->append(*bytes); !stored) {
-      return tl::unexpected(stored.error());
+      return std::unexpected(stored.error());
     }
     std::unique_lock lock(mutex_);
     received_.offset += bytes->size();
@@ -70,7 +70,8 @@ Result<std::string> StreamSpool::receive_until_broken(const std::stop_token& sto
     if (const auto now = std::chrono::steady_clock::now();
         now - acknowledged_at >= kAcknowledgeInterval) {
       acknowledged_at = now;
-      link_.acknowledge(applied).has_value();  // receive() reports a failure, after the last bytes
+      // receive() reports a failure, after the last bytes.
+      static_cast<void>(link_.acknowledge(applied));
     }
   }
   return link_.address() + " is no longer the primary";
@@ -116,7 +117,7 @@ Result<void> StreamSpool::resume(const std::stop_token& stop) {
                   })
                   .and_then([] { return TempFile::create(); });
   if (!file) {
-    return tl::unexpected(file.error());
+    return std::unexpected(file.error());
   }
   link_ = std::move(*link);
   const bool is_full = snapshot->has_value();
@@ -138,11 +139,11 @@ Result<void> StreamSpool::resume(const std::stop_token& stop) {
 Result<StreamSpool::Piece> StreamSpool::read() {
   const std::lock_guard lock(mutex_);
   if (error_ && received_.offset == read_ && !snapshot_) {
-    return tl::unexpected(*error_);
+    return std::unexpected(*error_);
   }
   const auto count = snapshot_ ? 0 : std::min(received_.offset - read_, kSpoolReadBytes);
   applied_ = snapshot_ ? 0 : applied_.load();
-  return file_->consume(read_ - first_, count).map([&](Bytes bytes) {
+  return file_->consume(read_ - first_, count).transform([&](Bytes bytes) {
     read_ += count;
     return Piece{.snapshot = std::move(snapshot_),
                  .bytes = std::move(bytes),

@@ -41,7 +41,7 @@ std::uint64_t room_under(const Capacity::Maxmemory& maxmemory, bool evicts) {
   return usable - std::min(usable, maxmemory.used_by_others);
 }
 
-tl::unexpected<Error> maxmemory_refusal(const Footprint& source, const Capacity& capacity) {
+std::unexpected<Error> maxmemory_refusal(const Footprint& source, const Capacity& capacity) {
   const auto& maxmemory = capacity.maxmemory;
   const auto bytes = source.total.bytes;
   auto remedy = fmt::format("KV.KEYSPACE {} {} maxmemory={}", capacity.exists ? "ALTER" : "CREATE",

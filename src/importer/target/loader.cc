@@ -131,7 +131,7 @@ Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteVi
     }
     send(key, request_);
   };
-  return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
+  return rdb::read_value(key.value, options_, {.on_item = write}).transform([](const auto&) {});
 }
 
 void Loader::write_long_string(const rdb::Key& key, ByteView value, ByteView deadline,
@@ -175,7 +175,7 @@ Result<void> Loader::write_collection(const rdb::Key& key) {
   if (!batch_.empty()) {
     flush();
   }
-  return read.map([](const auto&) {});
+  return read.transform([](const auto&) {});
 }
 
 void Loader::write_field_with_ttl(const rdb::Key& key, const rdb::Item& field) {
@@ -189,7 +189,7 @@ void Loader::write_field_with_ttl(const rdb::Key& key, const rdb::Item& field) {
 Result<void> Loader::write_stream(const rdb::Key& key) {
   const auto producers = rdb::read_producers(key.value, options_);
   if (!producers) {
-    return tl::unexpected(producers.error());
+    return std::unexpected(producers.error());
   }
   const auto& state = key.info.stream;
   if (!state.groups.empty() || key.info.elements == 0 || has_limits(*producers)) {
@@ -202,7 +202,7 @@ Result<void> Loader::write_stream(const rdb::Key& key) {
   for (const auto& group : state.groups) {
     release_pending(key, group);
   }
-  return write_entries(key, *producers).map([&] {
+  return write_entries(key, *producers).transform([&] {
     send(key, {"XSETID", key.name, id_text(state.last_id), "ENTRIESADDED",
                std::to_string(state.entries_added), "MAXDELETEDID", id_text(state.max_deleted_id)});
   });
@@ -252,7 +252,7 @@ Result<void> Loader::write_entries(const rdb::Key& key, const rdb::Producers& pr
       record_next(text);
     }
   };
-  return rdb::read_value(key.value, options_, {.on_entry = add}).map([&](const auto&) {
+  return rdb::read_value(key.value, options_, {.on_entry = add}).transform([&](const auto&) {
     while (next != end) {
       record_deleted();
     }

@@ -56,7 +56,7 @@ Result<std::uint64_t> repair(const Dataset& dataset, Target& target, const Targe
       .and_then(
           [&] { return make_empty(target, {.functions = info.mapping.includes_functions()}); })
       .and_then([&] { return loader.load(dataset, is_missing); })
-      .map([&] { return surplus + loader.counts().keys; });
+      .transform([&] { return surplus + loader.counts().keys; });
 }
 
 }  // namespace kvorum::app::importer

@@ -54,7 +54,7 @@ Result<client::Connection> connect_for_current_reads(const client::Endpoint& end
   }
   for (const auto& args : kRequests) {
     if (const auto reply = round_trip(*connection, args); !reply) {
-      return tl::unexpected(reply.error());
+      return std::unexpected(reply.error());
     }
   }
   return connection;
@@ -76,7 +76,7 @@ Result<Target> Target::open(const client::Endpoint& endpoint) {
     return fail(ErrorCode::kIo, "the target: {}", connection.error().detail);
   }
   Target target(std::move(*connection));
-  return target.call({"TIME"}).map([&target](const wire::Reply& time) {
+  return target.call({"TIME"}).transform([&target](const wire::Reply& time) {
     if (const auto& parts = time.elements; parts.size() == 2) {
       target.clock_offset_ms_ = parse_number<std::int64_t>(parts[0].text).value_or(0) * 1000 +
                                 parse_number<std::int64_t>(parts[1].text).value_or(0) / 1000 -
@@ -91,7 +91,7 @@ std::int64_t Target::now_ms() const { return local_time_ms() + clock_offset_ms_;
 // It waits for the reply: if SELECT failed, later writes would go to the wrong database.
 void Target::select(std::uint64_t database) {
   if (std::exchange(database_, database) != database) {
-    status_ = call({"SELECT", std::to_string(database)}).map([](const auto&) {});
+    status_ = call({"SELECT", std::to_string(database)}).transform([](const auto&) {});
     choose_write_level();
   }
 }
@@ -114,14 +114,15 @@ bool Target::select_for_functions() {
 void Target::choose_write_level() {
   const bool merges = merging_.contains(database_);
   if (status_ && std::exchange(writes_at_quorum_, merges) != merges) {
-    status_ = call({"KV.LEVEL", "write", merges ? "quorum" : "default"}).map([](const auto&) {});
+    status_ =
+        call({"KV.LEVEL", "write", merges ? "quorum" : "default"}).transform([](const auto&) {});
   }
 }
 
 // At `quorum`, DBSIZE of a large leaderless keyspace would time out. Its SCAN repeats no key.
 Result<std::uint64_t> Target::count_keys() {
   if (!merging_.contains(database_)) {
-    return call({"DBSIZE"}).map([](const wire::Reply& size) {
+    return call({"DBSIZE"}).transform([](const wire::Reply& size) {
       return static_cast<std::uint64_t>(size.integer);
     });
   }
@@ -130,7 +131,7 @@ Result<std::uint64_t> Target::count_keys() {
   do {
     const auto page = call({"SCAN", cursor, "COUNT", "4096"});
     if (!page) {
-      return tl::unexpected(page.error());
+      return std::unexpected(page.error());
     }
     cursor = page->elements.at(0).text;
     keys += page->elements.at(1).elements.size();

@@ -21,7 +21,7 @@ constexpr std::uint64_t kLongestRedisString = std::uint64_t{512} << 20;
 Result<void> check_target(Target& target) {
   const auto reply = target.call({"KV.STATUS"});
   if (!target.status()) {
-    return tl::unexpected(target.status().error());
+    return std::unexpected(target.status().error());
   }
   const std::uint32_t version = reply ? status::decode_status(reply->text).node.cluster_version : 0;
   if (version < kOldestVersion) {
@@ -88,7 +88,7 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
                                   bool any_leaderless) {
   const auto names = target.call({"KV.KEYSPACE", "LIST"});
   if (!names) {
-    return tl::unexpected(names.error());
+    return std::unexpected(names.error());
   }
   if (const auto server = target.call({"INFO", "server"});
       server && server->text.find("redis_mode:cluster") != std::string::npos) {
@@ -137,7 +137,7 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
              return names_keyspace(pair.second, number, info.keyspaces.at(number));
            });
   });
-  return listed.map([&] {
+  return listed.transform([&] {
     target.set_databases(info.merging, ordered);
     return std::move(info);
   });
@@ -161,7 +161,7 @@ std::string unmergeable_part(const rdb::ValueInfo& value) {
   return {};
 }
 
-tl::unexpected<Error> not_empty(const std::string& what) {
+std::unexpected<Error> not_empty(const std::string& what) {
   return fail(ErrorCode::kConfig, "the target is not empty: {}; --replace deletes them first",
               what);
 }
@@ -210,7 +210,7 @@ Result<void> create_databases(Target& target, TargetInfo& info,
   for (const auto number : numbers) {
     if (created && !info.databases.contains(number)) {
       const auto name = database_name(static_cast<std::uint32_t>(number));
-      created = target.call({"KV.KEYSPACE", "CREATE", name}).map([&](const wire::Reply&) {
+      created = target.call({"KV.KEYSPACE", "CREATE", name}).transform([&](const wire::Reply&) {
         info.databases.insert(number);
         info.keyspaces[number] = name;
         console.print(fmt::format("Created database {} in the target", number));
@@ -263,7 +263,7 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
   return check_target(target)
       .and_then([&] { return list_databases(target, destinations, any_leaderless); })
       .and_then([&](TargetInfo info) {
-        return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
+        return target.call({"CONFIG", "GET", kLimit}).transform([&](const wire::Reply& reply) {
           info.max_value_bytes =
               parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
           info.max_string_bytes = std::max(info.max_value_bytes, kLongestRedisString);
@@ -278,7 +278,7 @@ Result<void> check_empty(Target& target, const Scope& scope) {
     target.select(database);
     const auto size = target.count_keys();
     if (!size) {
-      return tl::unexpected(size.error());
+      return std::unexpected(size.error());
     }
     if (*size > 0) {
       return not_empty(fmt::format("database {} has {}", database, counted(*size, "key")));
@@ -297,14 +297,15 @@ Result<void> make_empty(Target& target, const Scope& scope, const Slots& slots) 
   if (slots.all()) {
     for (const auto database : scope.databases) {
       target.select(database);
-      emptied = emptied.and_then([&] { return target.call({"FLUSHDB"}).map([](const auto&) {}); });
+      emptied =
+          emptied.and_then([&] { return target.call({"FLUSHDB"}).transform([](const auto&) {}); });
     }
   } else {
     emptied = delete_keys(target, scope.databases,
                           [&slots](std::uint64_t, ByteView key) { return has_key(slots, key); });
   }
   return emptied && scope.functions && target.select_for_functions()
-             ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
+             ? target.call({"FUNCTION", "FLUSH"}).transform([](const auto&) {})
              : emptied;
 }
 
@@ -322,7 +323,7 @@ Result<void> delete_keys(Target& target, const std::set<std::uint64_t>& database
     do {
       const auto page = target.call({"SCAN", cursor, "COUNT", "4096"});
       if (!page) {
-        return tl::unexpected(page.error());
+        return std::unexpected(page.error());
       }
       cursor = page->elements.at(0).text;
       for (const auto& key : page->elements.at(1).elements) {

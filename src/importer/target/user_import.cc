@@ -66,7 +66,7 @@ Result<UserImport> UserImport::plan(const std::vector<SourceUser>& users, Target
   const auto existing = target.call({"ACL", "LIST"});
   const auto own = existing.and_then([&](const auto&) { return target.call({"ACL", "WHOAMI"}); });
   if (!own) {
-    return tl::unexpected(own.error());
+    return std::unexpected(own.error());
   }
   std::map<Bytes, Bytes> present;
   for (const auto& line : existing->elements) {
@@ -242,7 +242,7 @@ Result<std::uint64_t> UserImport::write(Target& target, Console& console) const 
                        : void(++written);
     });
     if (auto drained = target.drain(); !drained) {
-      return tl::unexpected(std::move(drained.error()));
+      return std::unexpected(std::move(drained.error()));
     }
   }
   return written;

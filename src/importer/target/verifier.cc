@@ -93,7 +93,7 @@ Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope) {
         return target_.drain();
       })
       .and_then([this] { return discount_feeds(); })
-      .map([this] {
+      .transform([this] {
         for (const auto& [database, surplus] : surplus_) {
           if (surplus > 0) {
             report(fmt::format("database {}: the target has {} more than the source", database,
@@ -109,7 +109,7 @@ Result<void> Verifier::count_keys(const Scope& scope) {
     target_.select(database);
     const auto size = target_.count_keys();
     if (!size) {
-      return tl::unexpected(size.error());
+      return std::unexpected(size.error());
     }
     surplus_[database] = static_cast<std::int64_t>(*size);
   }
@@ -122,7 +122,7 @@ Result<void> Verifier::discount_feeds() {
       target_.select(database);
       const auto feeds = target_.call({"KV.FEED", "INFO"});
       if (!feeds) {
-        return tl::unexpected(feeds.error());
+        return std::unexpected(feeds.error());
       }
       surplus -= std::ssize(feeds->elements);
     }
@@ -227,7 +227,7 @@ Result<void> Verifier::check_string(const rdb::Key& key) {
              return same(reply) || kv::is_same_sketch(sketch, reply.text);
            });
   };
-  return rdb::read_value(key.value, options_, {.on_item = check}).map([](const auto&) {});
+  return rdb::read_value(key.value, options_, {.on_item = check}).transform([](const auto&) {});
 }
 
 void Verifier::check_long_string(const rdb::Key& key, ByteView value) {
@@ -272,7 +272,7 @@ Result<void> Verifier::check_collection(const rdb::Key& key) {
       flush();
     }
   };
-  return rdb::read_value(key.value, options_, {.on_item = add}).map([](const auto&) {});
+  return rdb::read_value(key.value, options_, {.on_item = add}).transform([](const auto&) {});
 }
 
 // Fields expire while they are compared, so each one is read on its own.
@@ -293,7 +293,7 @@ Result<void> Verifier::check_hash_with_ttls(const rdb::Key& key) {
              return reply.elements.size() == 1 && reply.elements[0].integer == (ms != 0 ? ms : -1);
            });
   };
-  return rdb::read_value(key.value, options_, {.on_item = check}).map([&](const auto&) {
+  return rdb::read_value(key.value, options_, {.on_item = check}).transform([&](const auto&) {
     surplus_[key.database] += unexpired == 0 ? 1 : 0;
     expect(key, words("HLEN", key.name), "the target has more fields",
            [unexpired](const wire::Reply& reply) {
@@ -332,7 +332,7 @@ Result<void> Verifier::check_stream(const rdb::Key& key) {
       expect(key, words("XRANGE", key.name, first, text), kOtherValue, expected.take());
     }
   };
-  return rdb::read_value(key.value, options_, {.on_entry = add}).map([](const auto&) {});
+  return rdb::read_value(key.value, options_, {.on_entry = add}).transform([](const auto&) {});
 }
 
 // Times and delivery counts are left out, because Redis does not replicate all their changes.

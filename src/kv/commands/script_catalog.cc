@@ -26,7 +26,7 @@ Result<void> check_loaded_bytes(const Command& command, const Scripts& scripts, 
       std::cmp_less_equal(bytes, command.number2)) {
     return {};
   }
-  return tl::unexpected(too_much_code(static_cast<std::size_t>(command.number2)));
+  return std::unexpected(too_much_code(static_cast<std::size_t>(command.number2)));
 }
 
 void catalog_script(const Command& command, const WriteStep& step) {
@@ -65,7 +65,7 @@ Result<Bytes> add_to_catalog(const Command& command, Scripts& scripts) {
   const auto bytes = scripts.loaded_bytes() - size_of_library(scripts, library->content.name) +
                      Scripts::loaded_size(library->text, library->content);
   if (const auto fits = check_loaded_bytes(command, scripts, bytes); !fits) {
-    return tl::unexpected(fits.error());
+    return std::unexpected(fits.error());
   }
   return scripts.add_library(std::move(*library), command.has(kIfPresent), max_libraries(command));
 }

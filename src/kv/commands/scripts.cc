@@ -125,7 +125,7 @@ Result<Bytes> Scripts::add_library(ByteView text, bool may_replace) {
   auto id = sha1_hex(text);
   auto content = script::v5::read_library(id, text);
   if (!content) {
-    return tl::unexpected(content.error());
+    return std::unexpected(content.error());
   }
   return add_library({id, text, std::move(*content)}, may_replace);
 }

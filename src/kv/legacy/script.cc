@@ -284,7 +284,7 @@ Result<Bytes> learn(ByteView text, Scripts& scripts, Version version) {
   auto id = sha1_hex(text);
   if (scripts.find(id) == nullptr) {
     if (auto error = script::v5::check(id, text); !error.empty()) {
-      return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+      return std::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
     scripts.keep(id, text, version);
   }

@@ -16,7 +16,7 @@
 namespace kvorum::kv {
 namespace {
 
-tl::unexpected<Error> malformed_key(ByteView key) {
+std::unexpected<Error> malformed_key(ByteView key) {
   return fail(ErrorCode::kCorrupt, "the stored data of key {} is malformed", shown(key));
 }
 
@@ -95,7 +95,7 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
   }
   auto chunks = read_chunks(cursor, id, key, limits.memory_bytes / 2);
   if (!chunks) {
-    return tl::unexpected(chunks.error());
+    return std::unexpected(chunks.error());
   }
   const ChunkRoom room;
   const auto large = Large::load(room, collection_type(row.type), record, *chunks);

@@ -85,7 +85,7 @@ std::uint64_t prefix_order_of(ByteView name) {
   std::uint64_t order = 0;
   if (name.size() >= sizeof order) {
     std::memcpy(&order, name.data(), sizeof order);
-    return __builtin_bswap64(order);
+    return std::byteswap(order);
   }
   return name.empty() ? 0 : big_endian<std::uint64_t>(name) << 8 * (sizeof order - name.size());
 }

@@ -92,7 +92,7 @@ void Actor::request(const Operation& operation) {
   auto& connection = operation.op == HistoryOp::kGet && reads_ ? *reads_ : connection_;
   if (const auto connected = connection.connect(); !connected) {
     const auto number = recorder_.begin(request.record);
-    conclude(request, tl::unexpected(connected.error()));
+    conclude(request, std::unexpected(connected.error()));
     last_ = request.record;
     return recorder_.end(number, std::move(request.record));
   }
@@ -100,7 +100,7 @@ void Actor::request(const Operation& operation) {
   if (scenario_.local_write && operation.op != HistoryOp::kGet) {
     // Where it is refused, the write is forwarded as ever.
     constexpr ByteView kLead[] = {"KV.LEAD"};
-    connection.call(kLead, client::Repeat::kHarmless);
+    static_cast<void>(connection.call(kLead, client::Repeat::kHarmless));
   }
   send(connection, request);
   if (request.record.ended != Ended::kUnknown) {

@@ -100,7 +100,7 @@ Result<Glance> RedisDialect::look(client::Client& client,
   const auto values = inquire(client, words);
   const auto role = values ? inquire(client, {"ROLE"}) : values;
   if (!role) {
-    return tl::unexpected(role.error());
+    return std::unexpected(role.error());
   }
   Glance glance;
   for (std::size_t i = 0; i < std::min(keys.size(), values->elements.size()); ++i) {

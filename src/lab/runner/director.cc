@@ -68,13 +68,13 @@ class Director {
 Result<void> Director::set_up() {
   for (const auto& [key, value] : scenario_.initial) {
     if (const auto put = venue_.ask({"SET", key, value}, false); !put) {
-      return tl::unexpected(put.error());
+      return std::unexpected(put.error());
     }
   }
   if (!scenario_.initial.empty()) {
     const auto quiet = wait_until_quiet(venue_, scenario_, kQuietPatience);
     if (!quiet) {
-      return tl::unexpected(quiet.error());
+      return std::unexpected(quiet.error());
     }
   }
   return place_leader().and_then([this] { return allow_follower_leases(); }).and_then([this] {
@@ -92,7 +92,7 @@ Result<void> Director::allow_follower_leases() {
     return {};
   }
   const auto altered = venue_.ask({"KV.KEYSPACE", "ALTER", "main", "leaseholders=all"}, true);
-  return altered ? Result<void>() : tl::unexpected(altered.error());
+  return altered ? Result<void>() : std::unexpected(altered.error());
 }
 
 Result<void> Director::place_leader() {
@@ -101,7 +101,7 @@ Result<void> Director::place_leader() {
   }
   const auto option = fmt::format("leaders={}", fmt::join(scenario_.leaders, ","));
   if (const auto altered = venue_.ask({"KV.KEYSPACE", "ALTER", "main", option}, true); !altered) {
-    return tl::unexpected(altered.error());
+    return std::unexpected(altered.error());
   }
   auto zones = scenario_.node_zones();
   const auto& home = scenario_.leaders.front();
@@ -124,7 +124,7 @@ Result<ExpandedFault> Director::put_links(const std::string& words) {
     return command;
   }
   if (auto put = venue_.put_links(*command, words); !put) {
-    return tl::unexpected(std::move(put.error()));
+    return std::unexpected(std::move(put.error()));
   }
   return command;
 }
@@ -140,7 +140,7 @@ Result<void> Director::put_delays() {
                                    link.to.value(), in_us(middle), in_us(link.delay.most - middle),
                                    scenario_.fifo ? "" : " unordered", options_.seed);
     if (auto put = put_links(words); !put) {
-      return tl::unexpected(std::move(put.error()));
+      return std::unexpected(std::move(put.error()));
     }
   }
   return {};
@@ -150,7 +150,7 @@ Result<NodeId> Director::find_leader() {
   const auto deadline = venue_.now() + patience_of(scenario_);
   while (venue_.now() < deadline) {
     if (auto fine = venue_.look(); !fine) {
-      return tl::unexpected(std::move(fine.error()));
+      return std::unexpected(std::move(fine.error()));
     }
     if (const auto leader = venue_.leader()) {
       return *leader;
@@ -165,7 +165,7 @@ Result<void> Director::act_on_links(Recorder& recorder, const std::string& words
   const auto asked_ns = recorder.now_ns();
   const auto fault = put_links(words);
   if (!fault) {
-    return tl::unexpected(fault.error());
+    return std::unexpected(fault.error());
   }
   // A span covers only the time in which the fault is certainly in effect.
   const auto done_ns = recorder.now_ns();
@@ -183,7 +183,7 @@ Result<void> Director::act(Recorder& recorder, const FaultAction& action) {
   if (!node) {
     const auto leader = find_leader();
     if (!leader) {
-      return tl::unexpected(leader.error());
+      return std::unexpected(leader.error());
     }
     node = *leader;
   }
@@ -247,7 +247,7 @@ Result<void> Director::end(RunRecord& record) {
     return mended;
   }
   if (const auto healed = put_links("reset"); !healed) {
-    return tl::unexpected(healed.error());
+    return std::unexpected(healed.error());
   }
   const bool asked = scenario_.until_quiet;
   // If no client saw a value, only the final values give a model something to check.
@@ -259,7 +259,7 @@ Result<void> Director::end(RunRecord& record) {
   const auto held = wait_until_quiet(venue_, scenario_,
                                      needed ? kQuietPatience + patience_of(scenario_) : kMoment);
   if (!held) {
-    return asked || !venue_.look() ? tl::unexpected(held.error()) : Result<void>();
+    return asked || !venue_.look() ? std::unexpected(held.error()) : Result<void>();
   }
   const auto last = record.history.empty() ? 0 : record.took_ns + 1;
   for (const auto& one : *held) {
@@ -292,7 +292,7 @@ void Director::count_conflicts(RunRecord& record) {
 
 Result<RunRecord> Director::run() {
   if (const auto ready = set_up(); !ready) {
-    return tl::unexpected(ready.error());
+    return std::unexpected(ready.error());
   }
   const auto cast = cast_of(scenario_, options_.seed);
   RunRecord record;
@@ -308,10 +308,10 @@ Result<RunRecord> Director::run() {
   venue_.dismiss();
   recorder.take(record);
   if (!attended) {
-    return tl::unexpected(attended.error());
+    return std::unexpected(attended.error());
   }
   if (const auto ended = end(record); !ended) {
-    return tl::unexpected(ended.error());
+    return std::unexpected(ended.error());
   }
   if (options_.count_conflicts) {
     count_conflicts(record);

@@ -91,7 +91,8 @@ void Threads::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder)
 void Threads::dismiss() {
   if (stage_.interrupted()) {
     for (std::uint32_t id = 1; id <= scenario_.nodes; ++id) {
-      stage_.act(FaultVerb::kKill, NodeId(id));  // so that no client waits for an answer
+      static_cast<void>(
+          stage_.act(FaultVerb::kKill, NodeId(id)));  // so that no client waits for an answer
     }
   }
   threads_.clear();

@@ -70,7 +70,7 @@ Copy read_copy(const wire::Reply& answer, bool merges) {
 Result<std::vector<Copy>> search(Venue& venue, const std::string& key, bool merges) {
   const auto reply = venue.search(key);
   if (!reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   std::vector<Copy> copies;
   for (const auto& answer : reply->elements) {
@@ -118,7 +118,7 @@ Result<std::vector<Held>> wait_until_quiet(Venue& venue, const Scenario& scenari
                   copies ? describe(*copies) : copies.error().detail);
     }
     if (auto fine = venue.look(); !fine) {
-      return tl::unexpected(std::move(fine.error()));
+      return std::unexpected(std::move(fine.error()));
     }
     venue.pause(interval);
     interval = std::min(2 * interval, kLongestInterval);

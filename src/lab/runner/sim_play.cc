@@ -167,7 +167,7 @@ Result<wire::Reply> SimVenue::ask(const std::vector<std::string>& words, bool is
   const std::vector<ByteView> views(words.begin(), words.end());
   auto reply = asker_.call(views, is_read ? client::Repeat::kHarmless : client::Repeat::kNever);
   if (auto fine = look(); !reply && !fine) {
-    return tl::unexpected(std::move(fine.error()));
+    return std::unexpected(std::move(fine.error()));
   }
   return reply ? no_error(words, std::move(*reply)) : reply;
 }
@@ -258,15 +258,15 @@ void SimVenue::attend(Duration at_most) {
 Result<RunRecord> play_simulated(const Scenario& scenario, const PlayOptions& options) {
   const auto formation = form(scenario);
   if (!formation) {
-    return tl::unexpected(formation.error());
+    return std::unexpected(formation.error());
   }
   SimVenue venue(scenario, *formation, options);
   if (auto started = venue.start(); !started) {
-    return tl::unexpected(std::move(started.error()));
+    return std::unexpected(std::move(started.error()));
   }
   auto record = conduct(scenario, venue, options);
   if (auto fine = venue.look(); record && !fine) {
-    return tl::unexpected(std::move(fine.error()));
+    return std::unexpected(std::move(fine.error()));
   }
   if (record) {
     record->simulated = true;

@@ -34,14 +34,14 @@ class SimTransport final : public client::Transport {
     for (; reply && !*reply; reply = parser_.next()) {
       const auto bytes = receive_bytes(deadline - port_.cluster().now());
       if (!bytes) {
-        return tl::unexpected(bytes.error());
+        return std::unexpected(bytes.error());
       }
       if (bytes->empty()) {
         return fail(ErrorCode::kIo, "node {} does not answer", node_.value());
       }
       parser_.feed(*bytes);
     }
-    return std::move(reply).map([](auto whole) { return std::move(*whole); });
+    return std::move(reply).transform([](auto whole) { return std::move(*whole); });
   }
 
   Result<ByteView> receive_bytes(Duration timeout) override {
@@ -56,7 +56,7 @@ class SimTransport final : public client::Transport {
   bool alive() override { return is_open_ || !unread_.empty(); }
 
  private:
-  tl::unexpected<Error> closed() const {
+  std::unexpected<Error> closed() const {
     return fail(ErrorCode::kIo, "node {} closed the connection", node_.value());
   }
 

@@ -28,7 +28,7 @@ Result<void> Stage::put_links(const ExpandedFault& /*fault*/, const std::string&
   command.insert(command.begin(), "KV.FAULT");
   if (auto reply = ask(command, client::Repeat::kHarmless);
       !reply) {  // a rule put twice is one rule
-    return tl::unexpected(std::move(reply.error()));
+    return std::unexpected(std::move(reply.error()));
   }
   return {};
 }
@@ -39,7 +39,7 @@ Result<wire::Reply> Stage::search(const std::string& key) {
 
 Result<void> Stage::clear() {
   if (auto reply = ask({"FLUSHDB"}, client::Repeat::kNever); !reply) {
-    return tl::unexpected(std::move(reply.error()));
+    return std::unexpected(std::move(reply.error()));
   }
   return {};
 }

@@ -158,7 +158,7 @@ Result<void> read_server_list(const std::string& text, Duration unit, Scenario& 
 Result<void> read_delay_matrix(const std::string& text, Duration unit, Scenario& scenario) {
   const auto json = parse_json(text);
   if (!json) {
-    return tl::unexpected(json.error());
+    return std::unexpected(json.error());
   }
   Problem problem;
   const Object file(*json, "", kMatrixFields, problem);

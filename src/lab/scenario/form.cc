@@ -82,7 +82,7 @@ Result<Formation> form(const Scenario& scenario) {
   const auto words = main_words(scenario);
   auto main = describe_main(words, scenario.nodes);
   if (!main) {
-    return tl::unexpected(std::move(main.error()));
+    return std::unexpected(std::move(main.error()));
   }
   Duration most{};
   for (const auto& link : scenario.delays) {

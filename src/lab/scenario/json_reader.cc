@@ -46,7 +46,7 @@ class Walk : public nlohmann::json_sax<Json> {
     if (!nest.fields.insert(name).second) {
       Problem problem;
       problem.add(path(), "is repeated");
-      error_ = problem.error().value().detail;
+      error_ = problem.error().error().detail;
     }
     return error_.empty();
   }
@@ -59,7 +59,7 @@ class Walk : public nlohmann::json_sax<Json> {
     const auto column = before == std::string::npos ? at + 1 : at - before;
     Problem problem;
     problem.add(fmt::format("line {}, column {}", line, column), "{}", explain(why.what()));
-    error_ = problem.error().value().detail;
+    error_ = problem.error().error().detail;
     return false;
   }
 

@@ -41,7 +41,7 @@ class Problem {
                    Words words);
 
   bool found() const { return !text_.empty(); }
-  tl::unexpected<Error> error() const { return fail(ErrorCode::kConfig, "{}", text_); }
+  std::unexpected<Error> error() const { return fail(ErrorCode::kConfig, "{}", text_); }
 
  private:
   void set(std::string_view path, std::string_view text);

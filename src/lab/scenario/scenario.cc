@@ -260,7 +260,7 @@ void read_file(const Object& file, bool older, Scenario& scenario) {
 Result<Scenario> parse_scenario(const std::string& text, const std::string& name) {
   const auto json = parse_json(text);
   if (!json) {
-    return tl::unexpected(json.error());
+    return std::unexpected(json.error());
   }
   Problem problem;
   Scenario scenario;

@@ -115,7 +115,7 @@ Result<std::vector<Variant>> parse_variants(std::string_view list) {
   for (const auto& text : texts) {
     auto variant = parse_variant(text);
     if (!variant) {
-      return tl::unexpected(std::move(variant.error()));
+      return std::unexpected(std::move(variant.error()));
     }
     const auto is_same = [&variant](const Variant& other) {
       return other.name == variant->name && other.tokens == variant->tokens;

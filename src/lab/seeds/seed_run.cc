@@ -190,7 +190,7 @@ Result<sim::Options> from_json(const std::string& text) {
       options.seed = value.get<std::uint64_t>();
     } else if (const auto done = sim::set(options, fmt::format("{}={}", name, value.dump()));
                !done) {
-      return tl::unexpected(done.error());
+      return std::unexpected(done.error());
     }
   }
   return options;

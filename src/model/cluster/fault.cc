@@ -72,7 +72,7 @@ class FaultParser {
                                            [&](const Shape& one) { return one.word == name; });
     if (shape == std::end(kShapes)) {
       complain("unknown argument '{}'", name);
-      return tl::unexpected(*error_);
+      return std::unexpected(*error_);
     }
     command_.verb = shape->verb;
     command_.kind = shape->kind;
@@ -103,7 +103,7 @@ class FaultParser {
       option(shape->takes);
     }
     finish();
-    return error_ ? Result<FaultCommand>(tl::unexpected(*error_)) : command_;
+    return error_ ? Result<FaultCommand>(std::unexpected(*error_)) : command_;
   }
 
  private:
@@ -281,7 +281,7 @@ std::size_t count_fault_nodes(ByteView subcommand) {
 
 Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
                                  ByteView error_prefix) {
-  return FaultParser(words, members).parse().map_error([error_prefix](const Error& error) {
+  return FaultParser(words, members).parse().transform_error([error_prefix](const Error& error) {
     return Error{error.code, std::string(error_prefix) + error.detail};
   });
 }

@@ -72,12 +72,12 @@ class FaultExpander {
 
   Result<ExpandedFault> expand_zones() const {
     if (std::ranges::none_of(ends_, can_name_zone)) {
-      return parse_with({}).map([](const FaultCommand& one) { return ExpandedFault{{one}}; });
+      return parse_with({}).transform([](const FaultCommand& one) { return ExpandedFault{{one}}; });
     }
     const auto first = resolve(ends_.front());
     const auto second = resolve(ends_.back());
     if (!first || !second) {
-      return tl::unexpected(first ? second.error() : first.error());
+      return std::unexpected(first ? second.error() : first.error());
     }
     auto expanded = ends_.size() == 1 ? for_nodes(*first) : for_links(*first, *second);
     if (expanded && expanded->commands.empty()) {
@@ -103,7 +103,7 @@ class FaultExpander {
       return Ids{std::string(end)};
     }
     const auto other_end = ends_.front() == end ? ends_.back() : ends_.front();
-    return nodes_in_zone(zones_, is_rest ? other_end : end).map([&](const auto& inside) {
+    return nodes_in_zone(zones_, is_rest ? other_end : end).transform([&](const auto& inside) {
       Ids ids;
       for (const auto node : members_) {
         if (has_node(inside, node) != is_rest) {
@@ -119,7 +119,7 @@ class FaultExpander {
     for (const auto& id : ids) {
       auto command = parse_with({id});
       if (!command) {
-        return tl::unexpected(command.error());
+        return std::unexpected(command.error());
       }
       expanded.commands.push_back(std::move(*command));
     }
@@ -135,7 +135,7 @@ class FaultExpander {
         }
         auto command = parse_with({from, to});
         if (!command) {
-          return tl::unexpected(command.error());
+          return std::unexpected(command.error());
         }
         // Within a zone, each link comes up twice.
         if (ends_[0] != ends_[1] || command->oneway || command->a < command->b) {
@@ -213,7 +213,7 @@ Result<std::vector<NodeId>> nodes_in_zone(const NodeZones& zones, ByteView name)
 
 Result<ExpandedFault> expand_fault(std::span<const ByteView> args, const NodeZones& zones,
                                    ByteView error_prefix) {
-  return FaultExpander(args, zones).expand().map_error([error_prefix](const Error& error) {
+  return FaultExpander(args, zones).expand().transform_error([error_prefix](const Error& error) {
     return Error{ErrorCode::kGeneric, std::string(error_prefix) + error.detail};
   });
 }

@@ -56,7 +56,7 @@ Result<std::uint32_t> parse_durability(ByteView word) {
   }
   return parse_duration(word.substr(kInterval.size()),
                         {.resolution = 1ms, .min = 1ms, .max = Keyspace::kMaxFlushMs * 1ms})
-      .map([](Duration interval) { return static_cast<std::uint32_t>(interval / 1ms); });
+      .transform([](Duration interval) { return static_cast<std::uint32_t>(interval / 1ms); });
 }
 
 // "eu,us", or "any" for none.
@@ -312,7 +312,7 @@ Result<std::optional<Level>> level_among(std::span<const ByteView> options,
     if (const auto name = option.substr(kLevelOption.size()); !same_word(name, "default")) {
       const auto parsed = parse_level(name);
       if (!parsed) {
-        return tl::unexpected(parsed.error());
+        return std::unexpected(parsed.error());
       }
       level = *parsed;
     }
@@ -332,7 +332,7 @@ Result<void> apply_counts_to_level(std::span<const ByteView> options, Keyspace& 
   settled.transition.reset();
   const auto met = provided_by_default(settled);
   if (!met) {
-    return tl::unexpected(met.error());
+    return std::unexpected(met.error());
   }
   auto counts = *met;
   counts.w = names("w=") ? keyspace.w : counts.w;
@@ -508,7 +508,7 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   keyspace.n = static_cast<std::uint8_t>(std::min<std::size_t>(keyspace.n, members));
   const auto level = level_among(words, std::nullopt);
   if (!level) {
-    return tl::unexpected(level.error());
+    return std::unexpected(level.error());
   }
   keyspace.causal = *level && (*level)->kind == LevelKind::kCausal;
   keyspace.level = keyspace.causal ? std::nullopt : *level;
@@ -529,7 +529,7 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
       continue;
     }
     if (auto taken = take_option(word, keyspace); !taken) {
-      return tl::unexpected(std::move(taken.error()));
+      return std::unexpected(std::move(taken.error()));
     }
   }
   if (const auto number =
@@ -553,7 +553,7 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   return check_conditions(keyspace)
       .and_then([&] { return apply_limit_options(words, keyspace); })
       .and_then([&] { return apply_counts_to_level(words, keyspace); })
-      .map([&] { return keyspace; });
+      .transform([&] { return keyspace; });
 }
 
 Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options) {
@@ -584,7 +584,7 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
   }
   const auto level = level_among(options, keyspace.level);
   if (!level) {
-    return tl::unexpected(level.error());
+    return std::unexpected(level.error());
   }
   if (*level && ((*level)->kind == LevelKind::kCausal) != keyspace.causal) {
     return fail(ErrorCode::kLevel,

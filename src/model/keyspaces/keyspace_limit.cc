@@ -21,7 +21,7 @@ Result<void> apply_limit_option(ByteView option, Keyspace& keyspace) {
   }
   const auto value = option.substr(option.find('=') + 1);
   if (option.starts_with(kEvictionOption)) {
-    return parse_eviction_policy(value).map([&](auto policy) { keyspace.eviction = policy; });
+    return parse_eviction_policy(value).transform([&](auto policy) { keyspace.eviction = policy; });
   }
   if (same_word(value, "shared")) {
     keyspace.maxmemory.reset();

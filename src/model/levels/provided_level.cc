@@ -124,11 +124,11 @@ Result<InheritedLevel> provided_with_inherited_count(const Keyspace& keyspace, c
     }
     // During a transition the counts apply, which may exceed those of the level's name.
     const bool is_named = keyspace.level && !keyspace.transition;
-    return provided_by_default(keyspace).map([&](const Level& met) {
+    return provided_by_default(keyspace).transform([&](const Level& met) {
       return InheritedLevel{met, is_named ? share_of(*keyspace.level) : Share::kCount};
     });
   };
-  return provided_leaderless(keyspace, asked).map([&](const Level& met) {
+  return provided_leaderless(keyspace, asked).transform([&](const Level& met) {
     InheritedLevel result{met};
     if (const auto next = next_source()) {
       result.met.*missing = next->met.*missing;

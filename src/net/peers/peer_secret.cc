@@ -132,7 +132,7 @@ Result<std::string> read_secret(const std::string& file, std::string text) {
     text.resize(kMaxTlsFileBytes);
     text.resize(static_cast<std::size_t>(stream.read(text.data(), std::ssize(text)).gcount()));
     if (stream.peek() != EOF) {
-      return tl::unexpected(tls_file_too_large(file));
+      return std::unexpected(tls_file_too_large(file));
     }
   }
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
@@ -150,7 +150,7 @@ Result<std::string> read_secret(const std::string& file, std::string text) {
 Result<void> use_secret(SSL_CTX* context, const std::string& file, const std::string& text) {
   const auto secret = read_secret(file, text);
   if (!secret) {
-    return tl::unexpected(secret.error());
+    return std::unexpected(secret.error());
   }
   use_shared_keys(context);
   auto* const keys = new SharedKeys{SharedKey{Bytes(kIdentity), sha256_of(*secret)}, {}};

@@ -81,7 +81,7 @@ Result<void> check_file_sizes(std::initializer_list<std::string> files) {
   for (const auto& file : files) {
     if (std::error_code unknown;
         std::filesystem::file_size(file, unknown) > kMaxTlsFileBytes && !unknown) {
-      return tl::unexpected(tls_file_too_large(file));
+      return std::unexpected(tls_file_too_large(file));
     }
   }
   return {};
@@ -292,7 +292,7 @@ Result<std::unique_ptr<TlsClient>> TlsClient::load(const std::string& authority,
                                                    const std::string& certificate,
                                                    const std::string& key) {
   if (const auto fit = check_file_sizes({authority, certificate, key}); !fit) {
-    return tl::unexpected(fit.error());
+    return std::unexpected(fit.error());
   }
   auto client = std::make_unique<TlsClient>();
   client->context_.reset(SSL_CTX_new(TLS_client_method()));
@@ -378,14 +378,14 @@ Result<Tls::Context> Tls::make_context(const TlsOptions& options) {
 Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   constexpr int kProves = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   if (const auto fit = check_file_sizes({options.file, options.key_file, options.ca_file}); !fit) {
-    return tl::unexpected(fit.error());
+    return std::unexpected(fit.error());
   }
   auto tls = std::make_unique<Tls>();
   if (!options.file.empty()) {
     auto clients = make_context(options);
-    auto peers = clients ? make_context(options) : tl::unexpected(clients.error());
+    auto peers = clients ? make_context(options) : std::unexpected(clients.error());
     if (!peers) {
-      return tl::unexpected(peers.error());
+      return std::unexpected(peers.error());
     }
     tls->clients_ = std::move(*clients);
     tls->peers_ = std::move(*peers);
@@ -397,7 +397,7 @@ Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
     if (const auto used =
             use_secret(tls->peers_.get(), options.peer_secret, options.peer_secret_text);
         !used) {
-      return tl::unexpected(used.error());
+      return std::unexpected(used.error());
     }
   }
   SSL_CTX_set_verify(tls->peers_.get(), kProves,

@@ -28,7 +28,7 @@ Result<void> TlsLoader::load() {
     return {};
   }
   in_use_ = last_seen_ = hash_files();
-  return read(authenticates_peers()).map([this](const Loaded& loaded) {
+  return read(authenticates_peers()).transform([this](const Loaded& loaded) {
     if (loaded.checked && !loaded.checked->defect.empty()) {
       spdlog::error("{}: clients or other nodes may reject the certificate: {}", options_.file,
                     loaded.checked->defect);
@@ -53,7 +53,7 @@ void TlsLoader::reload() {
 Result<TlsLoader::Loaded> TlsLoader::read(bool for_peers) const {
   auto tls = Tls::load(options_);
   if (!tls) {
-    return tl::unexpected(std::move(tls.error()));
+    return std::unexpected(std::move(tls.error()));
   }
   auto checked = (*tls)->check(for_peers);
   return Loaded{std::move(*tls), std::move(checked)};

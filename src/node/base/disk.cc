@@ -172,7 +172,7 @@ Result<bool> Disk::write_if_it_fits(const store::Checkpoint& checkpoint,
   }
   const auto written = store_.write({&checkpoint.batch});
   if (!written && written.error().code != ErrorCode::kDiskFull) {
-    return tl::unexpected(written.error());
+    return std::unexpected(written.error());
   }
   tell_space(store_.space(), done);
   return written.has_value();

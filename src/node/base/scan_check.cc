@@ -16,7 +16,7 @@ Result<void> ScanCheck::verify_export() const {
 }
 
 Result<void> ScanCheck::verdict(bool matches) const {
-  return matches ? Result<void>() : tl::unexpected(digest_mismatch(partition_));
+  return matches ? Result<void>() : std::unexpected(digest_mismatch(partition_));
 }
 
 void RepeatedScan::add_record(ByteView key, ByteView value) { sum_ += joined_checksum(key, value); }
@@ -29,7 +29,7 @@ Result<void> RepeatedScan::verify(const store::Store& store, PartitionId partiti
     second.add_record(rows->key(), rows->value());
   }
   return rows->status().and_then([&] {
-    return second.sum_ == sum_ ? Result<void>() : tl::unexpected(digest_mismatch(partition));
+    return second.sum_ == sum_ ? Result<void>() : std::unexpected(digest_mismatch(partition));
   });
 }
 

@@ -12,7 +12,7 @@ constexpr ByteView kVersionRecord = "cluster-version";
 Result<std::uint32_t> read_version(const store::Store& store) {
   const auto record = store.record(kVersionRecord);
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   if (!*record) {
     return 0;

@@ -82,7 +82,7 @@ Result<ClientFilter> ClientFilter::parse(Args args, Use use, const access::Users
     const auto parsed = *field == Field::kId ? read_client_ids(args, i, use, condition.ids)
                                              : parse_value(*field, name, users, condition);
     if (!parsed) {
-      return tl::unexpected(parsed.error());
+      return std::unexpected(parsed.error());
     }
     i += *field == Field::kId ? 0 : 1;
   }

@@ -34,7 +34,7 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, const NamedArgs& 
   auto parsed = parse(named, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
   if (parsed) {
     if (auto checked = check(session, named.args, *parsed); !checked) {
-      parsed = tl::unexpected(std::move(checked.error()));
+      parsed = std::unexpected(std::move(checked.error()));
     }
   }
   return parsed;

@@ -15,7 +15,7 @@
 namespace kvorum::node {
 namespace {
 
-tl::unexpected<Error> data_in_monitor() {
+std::unexpected<Error> data_in_monitor() {
   return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
 }
 
@@ -153,7 +153,7 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
       return {};
     }
     if (!verdict.proceeds()) {
-      return tl::unexpected(std::move(verdict.error));
+      return std::unexpected(std::move(verdict.error));
     }
   }
   if (session.login.limited && !controls && !std::exchange(pending.accounted.in_quota, true)) {
@@ -213,7 +213,7 @@ Result<void> Dispatcher::admit_port_command(Session& session, Args args, Request
   if (session.door == Door::kCluster && session.transaction.is_open()) {
     return deps_.transactions
         .add_cluster_command(session, args, queries_slot ? nullptr : std::move(request))
-        .map([&] {
+        .transform([&] {
           pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
           enqueue(session, pending, {});
         });
@@ -228,7 +228,7 @@ Result<void> Dispatcher::admit_port_command(Session& session, Args args, Request
   }
   return parse_slot_query(args).and_then([&](Command&& query) {
     deps_.builder.limit(query);
-    return deps_.router.route(session, query, Wrappers()).map([&](RequestPtr&& routed) {
+    return deps_.router.route(session, query, Wrappers()).transform([&](RequestPtr&& routed) {
       pending.request = std::move(routed);
       enqueue(session, pending, query);
     });
@@ -236,7 +236,7 @@ Result<void> Dispatcher::admit_port_command(Session& session, Args args, Request
 }
 
 Result<void> Dispatcher::admit_queued(Session& session, const Invocation& call, Pending& pending) {
-  return deps_.transactions.add(session, call).map([&] {
+  return deps_.transactions.add(session, call).transform([&] {
     const auto& [args, spec] = call.command();
     note_command(session, spec, args, pending);
     show_in_monitor(session, args, pending);
@@ -297,11 +297,11 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
   }
   const auto& around = call.wrappers();
   if (!around) {
-    return tl::unexpected(around.error());
+    return std::unexpected(around.error());
   }
   auto parsed = deps_.builder.parse_checked(session, call.command());
   if (!parsed) {
-    return tl::unexpected(std::move(parsed.error()));
+    return std::unexpected(std::move(parsed.error()));
   }
   note_parsed(session, *parsed, args, pending);
   if (session.client.monitors && !CommandMonitor::is_allowed_in_monitor(*parsed->spec)) {
@@ -311,7 +311,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
   if (PubSubHooks::intercepts(session, *parsed)) {
     auto request = deps_.pubsub.intercept(session, *parsed, args, is_wrapped);
     if (!request || *request != nullptr) {
-      return request.map([&](RequestPtr& made) {
+      return request.transform([&](RequestPtr& made) {
         admit_intercepted(session, parsed->command, std::move(made), pending);
       });
     }
@@ -324,7 +324,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
     auto command = handler == Handler::kExec ? deps_.transactions.finish(session, false)
                                              : deps_.once.build(session, args);
     if (!command) {
-      return tl::unexpected(std::move(command.error()));
+      return std::unexpected(std::move(command.error()));
     }
     parsed->command = std::move(*command);
     pending.charge.set(request_bytes(parsed->command));
@@ -362,7 +362,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
   }
   auto request = deps_.router.route(session, command, around);
   if (!request) {
-    return tl::unexpected(std::move(request.error()));
+    return std::unexpected(std::move(request.error()));
   }
   if (deps_.pubsub.prepares(session, command)) {
     if (auto prepared = deps_.pubsub.prepare(session, command, **request); !prepared) {

@@ -39,14 +39,14 @@ bool FeedCommands::needs_replica(Args args) { return !same_word(args[1], "NAMES"
 
 Result<const Keyspace*> FeedCommands::check(const Session& session, Args args) const {
   if (const auto form = check_subcommand(args, kFeedForms); !form) {
-    return tl::unexpected(form.error());
+    return std::unexpected(form.error());
   }
   if (std::ranges::any_of(args, [](ByteView arg) { return arg.size() > Limits{}.key_bytes; })) {
     return fail(ErrorCode::kGeneric, "a key or prefix is longer than {} bytes", Limits{}.key_bytes);
   }
   const auto* const keyspace = keyspaces_.of(session);
   if (keyspace == nullptr) {
-    return tl::unexpected(keyspaces_.missing());
+    return std::unexpected(keyspaces_.missing());
   }
   if (keyspace->leaderless()) {
     return fail(ErrorCode::kRefused,
@@ -63,7 +63,7 @@ Result<Command> FeedCommands::build(const Session& session, Args args) const {
     if (command.op == Op::kCreateFeed) {
       const auto max_bytes = check_create(*keyspace, args.subspan(1));
       if (!max_bytes) {
-        return tl::unexpected(max_bytes.error());
+        return std::unexpected(max_bytes.error());
       }
       command.number = static_cast<std::int64_t>(*max_bytes);
       if (version_.allows(kFeedRulesSince)) {
@@ -80,7 +80,7 @@ Result<Command> FeedCommands::build(const Session& session, Args args) const {
 Result<std::uint64_t> FeedCommands::check_create(const Keyspace& keyspace, Args args) const {
   const auto request = parse_feed_request(args);
   if (!request) {
-    return tl::unexpected(request.error());
+    return std::unexpected(request.error());
   }
   if (keyspace.partitions > 1 && !request->is_per_partition) {
     return fail(ErrorCode::kGeneric,

@@ -81,7 +81,7 @@ Result<void> Levels::apply(const Session& session, const Keyspace& keyspace,
   const auto inherit = [&] {
     const auto sources = level_sources(session, policy, *choice.level);
     return provided_with_inherited_count(keyspace, *choice.level, sources, write)
-        .map([&terms](const InheritedLevel& level) {
+        .transform([&terms](const InheritedLevel& level) {
           terms.inherited = level.share;
           return level.met;
         });
@@ -94,7 +94,7 @@ Result<void> Levels::apply(const Session& session, const Keyspace& keyspace,
     if (choice.source == LevelSource::kUser) {
       met.error().detail += "; it is this user's level, which KV.LEVEL overrides";
     }
-    return tl::unexpected(std::move(met.error()));
+    return std::unexpected(std::move(met.error()));
   }
   terms.met = *met;
   terms.source = choice.source;

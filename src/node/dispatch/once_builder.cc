@@ -89,16 +89,16 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   }
   const auto numbers = parse_once_numbers(args);
   if (!numbers) {
-    return tl::unexpected(numbers.error());
+    return std::unexpected(numbers.error());
   }
   auto inner = builder_.parse_checked(session, NamedArgs(args.subspan(3)));
   if (inner && inner->handler == Handler::kExec) {
     auto transaction = transactions_.finish(session, true);
     inner = transaction ? Result<Parsed>(Parsed{Handler::kData, std::move(*transaction)})
-                        : tl::unexpected(transaction.error());
+                        : std::unexpected(transaction.error());
   }
   if (!inner) {
-    return tl::unexpected(inner.error());
+    return std::unexpected(inner.error());
   }
   if (inner->handler != Handler::kData || !is_write(inner->command.op) ||
       covers_everything(inner->command.op)) {

@@ -29,7 +29,7 @@ Result<void> QueuedNodeCommands::add(Session& session, const Parsed& parsed, Arg
     return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'",
                 row_of(*parsed.spec, args).name);
   }
-  return add_request(session, args, std::move(request)).map([&] {
+  return add_request(session, args, std::move(request)).transform([&] {
     authorizer_.audit(session, parsed.handler, args);
   });
 }
@@ -42,7 +42,7 @@ Result<void> QueuedNodeCommands::add_request(Session& session, Args args, Reques
                 kMaxQueuedNodeCommands, lower(args[0]));
   }
   if (!session.account->has_room(request_bytes(args))) {
-    return tl::unexpected(session.account->memory().refuse());
+    return std::unexpected(session.account->memory().refuse());
   }
   transaction.node_commands.push_back(std::move(request));
   transaction.node_command_bytes += request_bytes(args);

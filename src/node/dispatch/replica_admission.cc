@@ -78,7 +78,7 @@ Result<RequestPtr> ReplicaAdmission::route(Session& lane, Command& command, cons
     auto verdict = deps_.admission.decide(
         {.stage = AdmissionStage::kHost, .session = lane, .command = &command, .arrived = arrived});
     if (!verdict.proceeds()) {
-      return verdict.waits() ? Result<RequestPtr>() : tl::unexpected(std::move(verdict.error));
+      return verdict.waits() ? Result<RequestPtr>() : std::unexpected(std::move(verdict.error));
     }
   }
   auto routed = deps_.router.route_here(lane, command, terms);

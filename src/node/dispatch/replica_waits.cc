@@ -46,7 +46,7 @@ class ReplicaWaits::WaitRequest final : public Request {
   }
 
   Result<void> start(Session& session, const Command&) override {
-    return owner_.make_wait(session, terms_).map([this](Wait&& made) {
+    return owner_.make_wait(session, terms_).transform([this](Wait&& made) {
       id_ = owner_.begin(std::move(made));
       wait_ = &owner_.waits_.at(id_);
     });
@@ -89,7 +89,7 @@ void ReplicaWaits::bind(Handlers& handlers) {
   deps_.cluster.query_router.add<ReplicaWaitMessage>(*this);
   for (const auto handler : {Handler::kWait, Handler::kWaitAof}) {
     handlers.on_request(handler, [this](Args args) {
-      return parse_wait(args).map([this](const WaitTerms& terms) -> RequestPtr {
+      return parse_wait(args).transform([this](const WaitTerms& terms) -> RequestPtr {
         return std::make_unique<WaitRequest>(*this, terms);
       });
     });

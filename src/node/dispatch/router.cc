@@ -57,7 +57,7 @@ RequestPtr in_local_lane(RequestPtr&& routed) {
 }
 
 // The code's default text must stay as it is, because a script can store it.
-[[gnu::cold]] tl::unexpected<Error> cross_slot(bool scope_would_help = false) {
+[[gnu::cold]] std::unexpected<Error> cross_slot(bool scope_would_help = false) {
   return fail(ErrorCode::kCrossSlot,
               "Keys in request don't hash to the same partition; give them one hash tag, as in "
               "{{user1}}:a and {{user1}}:b{}",
@@ -89,7 +89,7 @@ bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
     auto verdict =
         deps_.admission.decide({.stage = kStage, .session = session, .command = &command});
     if (!verdict.proceeds()) {
-      return tl::unexpected(std::move(verdict.error));
+      return std::unexpected(std::move(verdict.error));
     }
   }
   return {};
@@ -108,29 +108,29 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
   }
   const auto* keyspace = deps_.keyspaces.of(session);
   if (keyspace == nullptr) {
-    return tl::unexpected(deps_.keyspaces.missing());
+    return std::unexpected(deps_.keyspaces.missing());
   }
   if (session.door == Door::kCluster) {
     if (auto adapted = adapt_to_cluster_port(deps_, command); !adapted) {
-      return tl::unexpected(std::move(adapted.error()));
+      return std::unexpected(std::move(adapted.error()));
     }
   }
   Route route;
   if (!keyspace->leaderless() &&
       (has_other_routes(session, *keyspace) || flushes_all_databases(command))) {
     if (auto chosen = choose(session, *keyspace, command, route); !chosen) {
-      return tl::unexpected(std::move(chosen.error()));
+      return std::unexpected(std::move(chosen.error()));
     }
     if (route.destination == Destination::kDivided && inspects_replicas(command.op)) {
       if (auto kept = keep_inspection_local(*keyspace, around, route); !kept) {
-        return tl::unexpected(std::move(kept.error()));
+        return std::unexpected(std::move(kept.error()));
       }
     } else if (route.destination == Destination::kNowhere) {
       return deps_.port.make_empty_result(command.op, around.receipt);
     }
   }
   if (const auto& group0 = deps_.ordered_writes.partitions.group0(); !group0.serves()) {
-    return tl::unexpected(Quarantine::refusal(group0));
+    return std::unexpected(Quarantine::refusal(group0));
   }
   const bool write = is_write(command.op);
   Terms terms;
@@ -142,11 +142,11 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
               : deps_.levels.choose(session, *keyspace, command, around.level, terms, mixed);
       !chosen) {
     deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
-    return tl::unexpected(std::move(chosen.error()));
+    return std::unexpected(std::move(chosen.error()));
   }
   if (keyspace->leaderless()) {
     if (auto admitted = admit(session, command); !admitted) {
-      return tl::unexpected(std::move(admitted.error()));
+      return std::unexpected(std::move(admitted.error()));
     }
     return route_leaderless(session, *keyspace, command, terms, around, std::move(mixed));
   }
@@ -171,7 +171,7 @@ Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace
   terms.met = command.op == Op::kWatch ? Level{} : terms.met;
   if (route.destination == Destination::kLane &&
       takes_local_lane(session, keyspace, command, terms)) {
-    return make_local(session, keyspace, command, terms, route.only).map(in_local_lane);
+    return make_local(session, keyspace, command, terms, route.only).transform(in_local_lane);
   }
   return route.destination == Destination::kLocal
              ? make_local(session, keyspace, command, terms, route.only)
@@ -257,7 +257,7 @@ Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Comman
   if (extent == Extent::kBlocking) {
     const auto parsed = parse_blocking_command(command);
     if (!parsed) {
-      return tl::unexpected(parsed.error());
+      return std::unexpected(parsed.error());
     }
     form = *parsed != nullptr ? Form::kBlocking : form;
   }
@@ -279,11 +279,11 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
                                       const Command& command, Terms& terms,
                                       std::span<const PartitionId> only) const {
   if (auto admitted = admit(session, command); !admitted) {
-    return tl::unexpected(std::move(admitted.error()));
+    return std::unexpected(std::move(admitted.error()));
   }
   if (command.op == Op::kWatch) {
     return deps_.quarantine.replicas(keyspace, only)
-        .map([&](PartitionScope&& covered) -> RequestPtr {
+        .transform([&](PartitionScope&& covered) -> RequestPtr {
           terms.partition = covered.all().front()->id();
           return std::make_unique<WatchRequest>(deps_.ordered_reads, terms, std::move(covered));
         });
@@ -292,7 +292,7 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
   if (keyspace.partitions > 1 || command.op == Op::kScan) {
     const auto spread = spread_of(keyspace, command);
     if (!spread || spread->crosses) {
-      return spread ? cross_slot(is_divisible(keyspace, command)) : tl::unexpected(spread.error());
+      return spread ? cross_slot(is_divisible(keyspace, command)) : std::unexpected(spread.error());
     }
     terms.partition = spread->slot ? keyspace.partition_of(*spread->slot) : terms.partition;
   }
@@ -312,7 +312,7 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
     return BlockingRequest::refuse(deps_.blocking, session, terms, command, target.error());
   }
   if (!target || !covered) {
-    return tl::unexpected(target ? covered.error() : target.error());
+    return std::unexpected(target ? covered.error() : target.error());
   }
   if (may_block(command)) {
     auto request = BlockingRequest::make(deps_.blocking, terms, **target, command);

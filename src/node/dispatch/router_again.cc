@@ -17,12 +17,12 @@ Result<RequestPtr> Router::route_again(const Session& session, const Request& ol
       return nullptr;
     }
     const auto owner = deps_.port.check_owner(session, *old.redirect);
-    return tl::unexpected(owner ? no_owner() : owner.error());
+    return std::unexpected(owner ? no_owner() : owner.error());
   }
   const auto* keyspace = deps_.keyspaces.of(session);
   auto terms = static_cast<const DataRequest&>(old).terms();
   if (keyspace == nullptr || !keyspace->has(terms.partition)) {
-    return tl::unexpected(deps_.keyspaces.missing());
+    return std::unexpected(deps_.keyspaces.missing());
   }
   command = decoded(old.saved_command);
   if (old.redirect) {
@@ -48,7 +48,7 @@ Result<RequestPtr> Router::route_to_owner(const Session& session, const Keyspace
   const auto facts = facts_of(session, keyspace, script, terms.partition);
   if (!is_once(script.op) && choose_destination(facts) == Destination::kRedirect) {
     if (auto owned = deps_.port.check_owner(session, slot); !owned) {
-      return tl::unexpected(std::move(owned.error()));
+      return std::unexpected(std::move(owned.error()));
     }
   }
   return has_replica(keyspace, terms.partition)
@@ -74,7 +74,7 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
                                     const Command& command, bool with_receipt) const {
   const auto* keyspace = deps_.keyspaces.of(session);
   if (keyspace == nullptr) {
-    return tl::unexpected(deps_.keyspaces.missing());
+    return std::unexpected(deps_.keyspaces.missing());
   }
   Terms terms;
   terms.met = Level{.kind = LevelKind::kLinearizable};

@@ -41,7 +41,7 @@ Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Co
                             Route& route) const {
   const auto spread = spread_of(keyspace, command);
   if (!spread) {
-    return tl::unexpected(spread.error());
+    return std::unexpected(spread.error());
   }
   const auto slot = spread->slot.value_or(Slot());
   route.partition = keyspace.partition_of(slot);
@@ -70,7 +70,7 @@ Result<void> Router::keep_inspection_local(const Keyspace& keyspace, const Wrapp
   for (const auto id : partitions_of(keyspace)) {
     const auto* const replica = deps_.ordered_writes.partitions.find(id);
     if (replica != nullptr && replica->integrity().quarantined()) {
-      return tl::unexpected(Quarantine::refusal(*replica));
+      return std::unexpected(Quarantine::refusal(*replica));
     }
     if (takes_requests(replica)) {
       own.push_back(id);
@@ -93,15 +93,16 @@ Result<void> Router::widen(const Session& session, const Keyspace& keyspace, Com
   facts.on_cluster_port &= op != Op::kFeedInfo && op != Op::kRange;  // any node covers all slots
   if (facts.on_cluster_port && !facts.has_keys) {
     facts.is_sent_to_every_master = ClusterPort::is_sent_to_every_master(op);
-    return deps_.port.own_partitions(session, command).map([&](std::vector<PartitionId>&& own) {
-      facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
-      facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
-      route.partition = facts.may_forward ? own.front() : route.partition;
-      // Only running a script shows which slot a redirect would have to name. Tracking needs no
-      // replica here, because it covers only declared keys.
-      facts.may_forward |= is_script(command) || is_transaction(op);
-      route.only = std::move(own);
-    });
+    return deps_.port.own_partitions(session, command)
+        .transform([&](std::vector<PartitionId>&& own) {
+          facts.has_replica = !own.empty() || !deps_.port.slots().is_sharded();
+          facts.may_forward = facts.is_sent_to_every_master && !deps_.port.has_replicas(own);
+          route.partition = facts.may_forward ? own.front() : route.partition;
+          // Only running a script shows which slot a redirect would have to name. Tracking needs no
+          // replica here, because it covers only declared keys.
+          facts.may_forward |= is_script(command) || is_transaction(op);
+          route.only = std::move(own);
+        });
   }
   if (needs_no_replica || !covers_everything(op)) {
     return {};

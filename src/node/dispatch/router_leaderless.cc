@@ -29,10 +29,11 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
                                             const Wrappers& around,
                                             std::unique_ptr<KeyLevels> mixed) const {
   terms.merges = keyspace.conflict == Conflict::kMerge;
-  auto needed = terms.merges ? check_merge(command, merge_features(keyspace))
-                             : check_leaderless(command).map([] { return MergeFeatures::kBasic; });
+  auto needed = terms.merges
+                    ? check_merge(command, merge_features(keyspace))
+                    : check_leaderless(command).transform([] { return MergeFeatures::kBasic; });
   if (!needed) {
-    return tl::unexpected(std::move(needed.error()));
+    return std::unexpected(std::move(needed.error()));
   }
   if (*needed != MergeFeatures::kBasic) {
     terms.decides_locally = *needed == MergeFeatures::kLocalConditions;
@@ -46,7 +47,7 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
     }
   }
   if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
-    return tl::unexpected(std::move(sure.error()));
+    return std::unexpected(std::move(sure.error()));
   }
   if (around.context && terms.merges) {
     return fail(ErrorCode::kRefused,

@@ -73,7 +73,7 @@ void move_into_request(Command& command, std::size_t at, Bytes argument, Request
 Result<void> TransactionBuilder::check_available(const Session& session) const {
   const auto* keyspace = keyspaces_.of(session);
   if (keyspace == nullptr) {
-    return tl::unexpected(keyspaces_.missing());
+    return std::unexpected(keyspaces_.missing());
   }
   if (keyspace->leaderless() && keyspace->conflict != Conflict::kMerge) {
     return fail(ErrorCode::kGeneric,
@@ -89,7 +89,7 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   }
   const auto args = call.command().args;
   if (!call.wrappers()) {
-    return tl::unexpected(call.wrappers().error());
+    return std::unexpected(call.wrappers().error());
   }
   const auto& wrapped = *call.wrappers();
   if (wrapped.level || wrapped.receipt || wrapped.context) {
@@ -102,7 +102,7 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   const auto* const help = help_subject(args);
   if (const auto known = look_up_queued(call.command());
       !known && help == nullptr && node_subcommand(args) == nullptr) {
-    return tl::unexpected(known.error());
+    return std::unexpected(known.error());
   }
   Command command;
   auto parsed = help != nullptr ? Result<Parsed>(Parsed{Handler::kCommand, {}, help})
@@ -110,7 +110,7 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   if (!parsed &&
       (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth ||
        parsed.error().code == ErrorCode::kLoading)) {
-    return tl::unexpected(parsed.error());
+    return std::unexpected(parsed.error());
   }
   const auto conditioned = parsed ? condition(wrapped, parsed->command) : Result<void>();
   Bytes why;
@@ -124,7 +124,7 @@ Result<void> TransactionBuilder::add(Session& session, const Invocation& call) {
   } else if (auto inner = nested(session, *parsed, args)) {
     command = std::move(*inner);
   } else {
-    return tl::unexpected(inner.error());
+    return std::unexpected(inner.error());
   }
   return admit(session, command, args);
 }
@@ -149,7 +149,7 @@ Result<void> TransactionBuilder::add_cluster_command(Session& session, Args args
 Result<void> TransactionBuilder::admit(Session& session, Command& command, Args args) const {
   if (const auto& keyspace = *keyspaces_.of(session); keyspace.leaderless()) {
     if (auto served = check_nested_merge(command, merge_features(keyspace)); !served) {
-      return tl::unexpected(std::move(served.error()));
+      return std::unexpected(std::move(served.error()));
     }
   }
   if (auto routed = router_.check_queued(session, command); !routed) {
@@ -186,12 +186,12 @@ Result<void> TransactionBuilder::append(Session& session, const Command& command
   }
   if ((is_long || needed > capacity) &&
       !session.account->has_room(is_long ? added : std::max(needed - capacity, capacity))) {
-    return tl::unexpected(session.account->memory().refuse());
+    return std::unexpected(session.account->memory().refuse());
   }
   if (is_long && needed + kTransactionSpareBytes > capacity) {
     const auto most = std::max(needed, std::min(memory_limit(), kMaxCommandBytes));
     if (!reserve_address_space(commands, most + kTransactionSpareBytes)) {
-      return tl::unexpected(session.account->memory().refuse());
+      return std::unexpected(session.account->memory().refuse());
     }
   }
   encode(command, commands);
@@ -214,7 +214,7 @@ Result<void> TransactionBuilder::check_size(std::size_t bytes) const {
     return fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", kMaxCommandBytes);
   }
   if (const auto limit = memory_limit(); bytes > limit) {
-    return tl::unexpected(kv::over_memory_limit(limit));
+    return std::unexpected(kv::over_memory_limit(limit));
   }
   return {};
 }
@@ -322,7 +322,7 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
       return fail(ErrorCode::kGeneric,
                   "a transaction is limited to one keyspace: send SELECT before MULTI");
     default:
-      return node_commands_.add(session, parsed, args).map([] {
+      return node_commands_.add(session, parsed, args).transform([] {
         return say(ExecReply::kPlaceholder, true);
       });
   }

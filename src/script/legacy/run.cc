@@ -389,7 +389,7 @@ Bytes check(ByteView id, ByteView text) { return Engine::here().load(id, text, f
 Result<Library> read_library(ByteView id, ByteView text) {
   const auto& loaded = Engine::here().load(id, text, true);
   return loaded.error.empty() ? Result<Library>(loaded.library)
-                              : tl::unexpected(Error{ErrorCode::kScript, loaded.error});
+                              : std::unexpected(Error{ErrorCode::kScript, loaded.error});
 }
 
 }  // namespace kvorum::script::v5

@@ -48,7 +48,7 @@ int rotate_left(lua_State* lua) {
 int rotate_right(lua_State* lua) {
   return give(lua, std::rotr(bits_at(lua, 1), static_cast<int>(bits_at(lua, 2) & 31)));
 }
-int swap_bytes(lua_State* lua) { return give(lua, __builtin_bswap32(bits_at(lua, 1))); }
+int swap_bytes(lua_State* lua) { return give(lua, std::byteswap(bits_at(lua, 1))); }
 
 int to_hex(lua_State* lua) {
   const StackGuard guard(lua, {.pushes = 1});

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <utility>
 
 #include "script/lib/internals.h"
 
@@ -90,7 +91,7 @@ auto defer_error_handler(lua_State* lua, Recursion recursion) {
     thread.protected_call->status = 0;
   }
   lua_error(lua);
-  __builtin_unreachable();
+  std::unreachable();
 }
 
 }  // namespace kvorum::script

@@ -21,7 +21,7 @@ class DamagedCursor final : public store::RowCursor {
   ByteView value() const override { return {}; }
   void next() override {}
   void seek(ByteView) override {}
-  Result<void> status() const override { return tl::unexpected(damage_error()); }
+  Result<void> status() const override { return std::unexpected(damage_error()); }
 
  private:
   std::optional<Bytes> none_;
@@ -43,7 +43,7 @@ SimStore::SimStore() : live_(store::open_mem()), durable_(store::open_mem()) {}
 Result<void> SimStore::write(const std::vector<const store::Batch*>& batches) {
   meet_faults(batches);
   if (failed_) {
-    return tl::unexpected(failed_->error);
+    return std::unexpected(failed_->error);
   }
   refused_ = !fits(batches);
   if (refused_) {
@@ -140,7 +140,7 @@ void SimStore::damage(Damage part, std::uint64_t writes) {
 }
 
 Result<void> SimStore::look_over() const {
-  return damaged() ? Result<void>(tl::unexpected(damage_error())) : Result<void>();
+  return damaged() ? Result<void>(std::unexpected(damage_error())) : Result<void>();
 }
 
 Result<void> SimStore::read(Damage part) const {
@@ -148,7 +148,7 @@ Result<void> SimStore::read(Damage part) const {
     return {};
   }
   damage_read_ = true;
-  return tl::unexpected(damage_error());
+  return std::unexpected(damage_error());
 }
 
 Result<std::optional<Bytes>> SimStore::record(ByteView name) const { return live_->record(name); }
@@ -166,7 +166,7 @@ Result<store::LogExtent> SimStore::log(PartitionId partition) const {
 Result<std::vector<Entry>> SimStore::read_log(PartitionId partition, Index from, Index to,
                                               std::size_t max_bytes) const {
   if (const auto whole = read(Damage::kLog); !whole) {
-    return tl::unexpected(whole.error());
+    return std::unexpected(whole.error());
   }
   return live_->read_log(partition, from, to, max_bytes);
 }
@@ -176,14 +176,14 @@ Result<Term> SimStore::term_at(PartitionId partition, Index index) const {
     return live_->term_at(partition, index);  // kept in memory
   }
   if (const auto whole = read(Damage::kLog); !whole) {
-    return tl::unexpected(whole.error());
+    return std::unexpected(whole.error());
   }
   return live_->term_at(partition, index);
 }
 
 Result<std::optional<Bytes>> SimStore::partition_record(PartitionId partition) const {
   if (const auto whole = read(Damage::kRecord); !whole) {
-    return tl::unexpected(whole.error());
+    return std::unexpected(whole.error());
   }
   return live_->partition_record(partition);
 }
@@ -207,7 +207,7 @@ std::unique_ptr<store::RowCursor> SimStore::all_rows(PartitionId partition,
 Result<std::vector<std::optional<Bytes>>> SimStore::find_rows(
     PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const {
   if (const auto whole = read(Damage::kRows); !whole) {
-    return tl::unexpected(whole.error());
+    return std::unexpected(whole.error());
   }
   return live_->find_rows(partition, generation, keys);
 }

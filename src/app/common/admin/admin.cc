@@ -108,7 +108,7 @@ Result<wire::Reply> Admin::call(const std::vector<std::string>& args) {
     return fail(cause.code == ErrorCode::kLoginRefused ? cause.code : ErrorCode::kIo, "{}",
                 cause.detail);
   }
-  return reply->is_error() ? tl::unexpected(error_of_reply(*reply)) : reply;
+  return reply->is_error() ? std::unexpected(error_of_reply(*reply)) : reply;
 }
 
 MemberTable parse_member_table(const wire::Reply& reply) {
@@ -145,7 +145,7 @@ MemberTable parse_member_table(const wire::Reply& reply) {
 }
 
 Result<MemberTable> Admin::members() {
-  return call({"KV.MEMBERS", "LIST"}).map(parse_member_table);
+  return call({"KV.MEMBERS", "LIST"}).transform(parse_member_table);
 }
 
 Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
@@ -219,7 +219,7 @@ Result<void> Admin::remove(NodeId node, bool force, bool ignore_zones) {
     args.emplace_back("FORCE");
     removed = call(args);
   }
-  return removed.map([](const wire::Reply&) {});
+  return removed.transform([](const wire::Reply&) {});
 }
 
 bool confirm(const std::string& question) {

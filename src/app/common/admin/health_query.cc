@@ -85,7 +85,7 @@ Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoin
       break;
     }
   }
-  return tl::unexpected(error);
+  return std::unexpected(error);
 }
 
 }  // namespace kvorum::app

@@ -386,7 +386,7 @@ bool is_hashed_password(const std::string& text) {
 Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name,
                                    const Environment& environment, bool bootstraps) {
   if (const auto checked = check_toml_text(text, file_name); !checked) {
-    return tl::unexpected(checked.error());
+    return std::unexpected(checked.error());
   }
   ClusterConfig config;
   try {

@@ -22,7 +22,7 @@ Result<void> trust_tls_variables(const Environment& environment) {
   const auto ca = environment.path("tls_ca");
   for (const auto* file : {&certificate, &key, &ca}) {
     if (!*file) {
-      return tl::unexpected(file->error());
+      return std::unexpected(file->error());
     }
   }
   trust_files(*certificate, *key, *ca);

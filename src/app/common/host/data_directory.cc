@@ -123,7 +123,7 @@ void unless_in_use(const std::string& path, const std::function<void()>& change)
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config) {
   if (auto created = create_data_directory(path); !created) {
-    return tl::unexpected(std::move(created.error()));
+    return std::unexpected(std::move(created.error()));
   }
   return store::open_rocks(store_options(path, config));
 }
@@ -144,7 +144,7 @@ Result<DirectoryState> inspect_directory(const std::string& path) {
   if (is_data_directory(path)) {
     return peek_data_directory(path, ClusterConfig()).and_then([](const auto& store) {
       return node::read_identity(*store).and_then([&](const auto& identity) {
-        return node::read_members(*store).map([&](const MemberList& members) {
+        return node::read_members(*store).transform([&](const MemberList& members) {
           return DirectoryState{identity, members};
         });
       });
@@ -180,7 +180,7 @@ Result<std::string> set_aside(const std::string& path, NodeId node) {
   return replace_file(root / kRemovalMark, name)
       .and_then([&] { return create_data_directory(root / kUnfinishedAside); })
       .and_then([&] { return finish_setting_aside(path); })
-      .map([&] { return (root / name).string(); });
+      .transform([&] { return (root / name).string(); });
 }
 
 Result<void> finish_setting_aside(const std::string& path) {

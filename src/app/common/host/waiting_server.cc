@@ -231,7 +231,7 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::open(Options options, std:
   state.reason = std::move(reason);
   const auto listen = [&state](const net::Address& address, bool is_http) {
     auto& listener = state.listeners.emplace_back(state.loop);
-    return listener.open(address).map([&] {
+    return listener.open(address).transform([&] {
       listener.start([&state, is_http](net::Socket socket) {
         if (state.connections < kMaxConnections) {
           std::make_shared<Connection>(state, std::move(socket), is_http)->start();

@@ -75,7 +75,7 @@ Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
   auto text = config.and_then(
       [this](const ClusterConfig&) { return read_file(config_path(), kMaxConfigBytes); });
   if (!text) {
-    return tl::unexpected(text.error());
+    return std::unexpected(text.error());
   }
   for (const auto node : nodes) {
     erase_node_table(*text, node);
@@ -172,7 +172,7 @@ Result<bool> ClusterDir::mark_formed(NodeId node) const {
     return false;
   }
   if (auto written = write_formed(nodes); !written) {
-    return tl::unexpected(std::move(written.error()));
+    return std::unexpected(std::move(written.error()));
   }
   return true;
 }
@@ -184,7 +184,7 @@ void ClusterDir::unmark_if_empty(NodeId node) const {
   }
   auto nodes = formed();
   if (nodes.erase(node) > 0) {
-    write_formed(nodes);
+    static_cast<void>(write_formed(nodes));
   }
 }
 
@@ -214,7 +214,7 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
       "--faults"};
   const auto first_start = mark_formed(node);
   if (!first_start) {
-    return tl::unexpected(first_start.error());
+    return std::unexpected(first_start.error());
   }
   if (*first_start) {
     command.push_back("--init");
@@ -236,7 +236,7 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
     auto written = replace_file(file(node, ".pid"), std::to_string(process->pid()) + "\n");
     if (!written) {
       process->signal(SIGKILL);
-      return tl::unexpected(std::move(written.error()));
+      return std::unexpected(std::move(written.error()));
     }
   }
   return process;

@@ -113,7 +113,7 @@ Result<void> apply_delays(const ClusterDir& dir, const ClusterConfig& config,
   }
   const auto rules = read_file(delays_path(dir));
   if (!rules) {
-    return tl::unexpected(rules.error());
+    return std::unexpected(rules.error());
   }
   for (const auto& line : rules_from(node.id, *rules, config)) {
     std::istringstream stream("KV.FAULT " + line);

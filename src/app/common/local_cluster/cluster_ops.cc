@@ -44,11 +44,11 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
 Result<std::vector<NodeConfig>> open_nodes(ClusterDir& dir, const std::string& word) {
   auto zones = dir.zones();
   if (zones.empty() || word == "leader" || parse_number<std::uint32_t>(word)) {
-    return open_node(dir, word).map([](const NodeConfig& node) { return std::vector{node}; });
+    return open_node(dir, word).transform([](const NodeConfig& node) { return std::vector{node}; });
   }
   return open_for_change(dir).and_then([&](ClusterConfig config) {
     std::erase_if(zones, [&](const auto& entry) { return config.find(entry.first) == nullptr; });
-    return nodes_in_zone(zones, word).map([&](const std::vector<NodeId>& ids) {
+    return nodes_in_zone(zones, word).transform([&](const std::vector<NodeId>& ids) {
       std::erase_if(config.nodes, [&](const NodeConfig& node) { return !has_node(ids, node.id); });
       return config.nodes;
     });
@@ -79,7 +79,7 @@ Result<ClusterConfig> open_for_change(ClusterDir& dir) {
     return config;
   }
   if (auto locked = dir.lock(false); !locked) {
-    return tl::unexpected(std::move(locked.error()));
+    return std::unexpected(std::move(locked.error()));
   }
   return config;
 }
@@ -87,7 +87,7 @@ Result<ClusterConfig> open_for_change(ClusterDir& dir) {
 Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
   const auto config = open_for_change(dir);
   if (!config) {
-    return tl::unexpected(config.error());
+    return std::unexpected(config.error());
   }
   const auto number = parse_number<std::uint32_t>(word);
   auto id = number ? Result<NodeId>(NodeId(*number)) : NodeId(0);
@@ -95,7 +95,7 @@ Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
     id = find_leader(dir, *config);
   }
   if (!id) {
-    return tl::unexpected(std::move(id.error()));
+    return std::unexpected(std::move(id.error()));
   }
   const auto* node = config->find(*id);
   if (node == nullptr) {
@@ -158,7 +158,7 @@ int cluster_restart(const std::string& data, const std::string& word) {
   if (!nodes) {
     return report(nodes.error());
   }
-  const auto tls = tls_flags(dir.config().map(ca_file_for_clients).value_or(""));
+  const auto tls = tls_flags(dir.config().transform(ca_file_for_clients).value_or(""));
   for (const auto& node : *nodes) {
     if (const auto restarted = restart_node(dir, node); !restarted) {
       return complain(kFailed, restarted.error().detail);

@@ -64,18 +64,18 @@ bool serves_main(const NodeConfig& node) {
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   const auto ready = ask_node(node, {"KV.READY"});
   if (!ready || readiness == Readiness::kAnswers) {
-    return ready.map([](const auto&) { return true; });
+    return ready.transform([](const auto&) { return true; });
   }
   if (readiness == Readiness::kServesAllKeyspaces) {
     const auto info = ask_node(node, {"INFO", "health"});
     if (!info && info.error().detail.starts_with("NOPERM")) {
       return true;  // this user cannot know more than kServes has shown
     }
-    return info.map([](const std::string& text) {
+    return info.transform([](const std::string& text) {
       return status::decode_health(text).value_or(status::Health()).available;
     });
   }
-  return ask_node(node, {"KV.STATUS"}).map([&](const std::string& text) {
+  return ask_node(node, {"KV.STATUS"}).transform([&](const std::string& text) {
     const auto state = status::decode_status(text);
     return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
            (state.node.role == "learner" || serves_main(node));
@@ -235,7 +235,7 @@ Result<std::vector<Member>> start_all(const ClusterDir& dir, const ClusterConfig
   for (const auto& node : config.nodes) {
     auto process = dir.start(node.id, orphan);
     if (!process) {
-      serving = tl::unexpected(std::move(process.error()));
+      serving = std::unexpected(std::move(process.error()));
       break;
     }
     members.push_back({node, std::move(*process)});
@@ -256,7 +256,7 @@ Result<std::vector<Member>> start_all(const ClusterDir& dir, const ClusterConfig
   for (const auto& node : config.nodes) {
     dir.unmark_if_empty(node.id);
   }
-  return tl::unexpected(std::move(serving.error()));
+  return std::unexpected(std::move(serving.error()));
 }
 
 void hold_signals() {
@@ -283,7 +283,7 @@ Result<status::NodeStatus> ask_status(const NodeConfig& node) {
                          .request_timeout = kConnectTimeout});
   auto reply = client.call(kRequest, client::Repeat::kHarmless);
   if (!reply) {
-    return tl::unexpected(std::move(reply.error()));
+    return std::unexpected(std::move(reply.error()));
   }
   if (reply->is_error()) {
     return fail(ErrorCode::kGeneric, "{}", reply->text);

@@ -44,7 +44,7 @@ Result<std::string> wanted_password(const StartOptions& options) {
   }
   const auto login = client::find_login();
   if (!login) {
-    return tl::unexpected(login.error());
+    return std::unexpected(login.error());
   }
   if (!*login || (*login)->user != access::kDefaultUser) {
     return fail(ErrorCode::kConfig,
@@ -101,7 +101,7 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
                             const std::string& path) {
   const auto password = wanted_password(options);
   if (!password) {
-    return tl::unexpected(password.error());
+    return std::unexpected(password.error());
   }
   return !options.requirepass || access::same_secret(*password, config.password)
              ? Result<void>()
@@ -260,7 +260,7 @@ struct StartPlan {
 Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir) {
   const bool exists = dir.has_config();
   if (options.links.empty()) {
-    return (exists ? dir.config() : new_config(options)).map([](const ClusterConfig& config) {
+    return (exists ? dir.config() : new_config(options)).transform([](const ClusterConfig& config) {
       return StartPlan{config, std::nullopt};
     });
   }
@@ -268,13 +268,13 @@ Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir)
     return ClusterLinks::read(options.links, options.links_unit);
   });
   if (!links) {
-    return tl::unexpected(links.error());
+    return std::unexpected(links.error());
   }
   const auto config = exists ? dir.config() : links->new_config(options);
   if (!config) {
-    return tl::unexpected(config.error());
+    return std::unexpected(config.error());
   }
-  return links->check_fits(*config, dir.config_path()).map([&] {
+  return links->check_fits(*config, dir.config_path()).transform([&] {
     return StartPlan{*config, links->rules()};
   });
 }
@@ -317,12 +317,12 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
   config.http_origins = options.http_origins.value_or(config.http_origins);
   auto password = wanted_password(options);
   if (!password) {
-    return tl::unexpected(std::move(password.error()));
+    return std::unexpected(std::move(password.error()));
   }
   config.password = std::move(*password);
   auto main = describe_main(without_implied_quorums(options.main, nodes), nodes);
   if (!main) {
-    return tl::unexpected(std::move(main.error()));
+    return std::unexpected(std::move(main.error()));
   }
   config.main = std::move(*main);
   for (std::uint32_t i = 0; i < nodes; ++i) {
@@ -341,7 +341,7 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
   for (std::size_t i = 0; assigned && i < kDiscoveryPorts.size(); ++i) {
     assigned = assign_discovery_ports(kDiscoveryPorts[i], options.discovery_ports[i], config.nodes);
   }
-  return assigned.map([&] { return config; });
+  return assigned.transform([&] { return config; });
 }
 
 template <class Wanted, class Actual>
@@ -390,7 +390,7 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   wanted.level = config.level;
   const auto possible = describe_main(wanted, config.nodes.size());
   if (!possible) {
-    return tl::unexpected(possible.error());
+    return std::unexpected(possible.error());
   }
   // In the stored spelling, so that interval:1s equals interval:1000ms.
   wanted.durability = wanted.durability ? std::optional(durability_word(*possible)) : std::nullopt;

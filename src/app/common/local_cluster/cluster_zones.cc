@@ -51,7 +51,7 @@ Result<void> add_to_zone(const ClusterDir& dir, const ClusterConfig& config, Nod
   auto zones = dir.zones();
   if (wanted) {
     if (const auto known = nodes_in_zone(zones, *wanted); !known) {
-      return tl::unexpected(known.error());
+      return std::unexpected(known.error());
     }
   }
   if (zones.empty()) {
@@ -74,7 +74,7 @@ Result<void> await_zones(const ClusterDir& dir, const ClusterConfig& config) {
   const auto deadline = std::chrono::steady_clock::now() + kZoneTimeout;
   for (const auto& node : config.nodes) {
     Admin admin(endpoint_of(node));
-    while (!admin.members().map(has_settled_zones).value_or(false)) {
+    while (!admin.members().transform(has_settled_zones).value_or(false)) {
       if (held_signal(kZonePollInterval) != 0) {
         return fail(ErrorCode::kGeneric, "interrupted");
       }

@@ -82,7 +82,7 @@ Result<void> CliSender::discover_members() {
          client::has_error_code(*listing, ErrorCode::kNoPerm)) {
     listing = call(kMemberRequests[++member_request_], client::Repeat::kHarmless, false);
   }
-  return listing.map([this](const wire::Reply& reply) {
+  return listing.transform([this](const wire::Reply& reply) {
     nodes_.learn(client_.endpoint(), reply, member_request_);
     client_.set_endpoints(nodes_.endpoints());
     members_connection_ = client_.connections();
@@ -110,7 +110,7 @@ Result<wire::Reply> CliSender::send(std::span<const ByteView> args) {
     std::optional<wire::Reply> refused;
     const auto leaderless = is_leaderless(refused);
     if (!leaderless) {
-      return tl::unexpected(leaderless.error());
+      return std::unexpected(leaderless.error());
     }
     if (refused) {
       return std::move(*refused);
@@ -154,7 +154,7 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
   }
   auto reply = open_id();
   if (!reply) {
-    return tl::unexpected(reply.error());
+    return std::unexpected(reply.error());
   }
   if (!reply->is_error()) {
     core_ = Core::kOrdered;

@@ -173,7 +173,7 @@ Result<wire::Reply> CliSession::check_and_write(const Plan& plan) {
   std::optional<wire::Reply> refused;
   const auto leaderless = sender_.is_leaderless(refused);
   if (!leaderless) {
-    return tl::unexpected(leaderless.error());
+    return std::unexpected(leaderless.error());
   }
   if (refused) {
     return std::move(*refused);

@@ -105,7 +105,7 @@ Result<void> KnownNodes::verify(const client::Endpoint& endpoint, client::Transp
     reply = exchange_on(connection, request, kVerificationTimeout);
   }
   if (!reply) {
-    return tl::unexpected(std::move(reply.error()));
+    return std::unexpected(std::move(reply.error()));
   }
   // After AUTH as a user who may not list the members, the accepted login must suffice.
   if (entry->is_given || listed_nodes(*reply).identity == identity_ ||

@@ -28,7 +28,7 @@ constexpr WordSpec kWords[] = {
 
 constexpr std::int64_t kLongestDelayMs = std::int64_t{24} * 3600 * 1000;
 
-tl::unexpected<Error> usage(const WordSpec& spec) {
+std::unexpected<Error> usage(const WordSpec& spec) {
   return fail(ErrorCode::kGeneric, "usage: {}{}{}", spec.name, spec.syntax.empty() ? "" : " ",
               spec.syntax);
 }
@@ -139,7 +139,7 @@ Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules,
   } else if (spec->word == Word::kSend) {
     auto command = send_command(args, rules);
     if (!command) {
-      return tl::unexpected(std::move(command.error()));
+      return std::unexpected(std::move(command.error()));
     }
     out.command = std::move(*command);
   } else if (spec->word == Word::kBcast) {

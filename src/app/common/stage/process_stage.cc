@@ -31,11 +31,11 @@ std::int64_t in_ms(Duration time) {
 Result<ClusterConfig> configure(const lab::Scenario& scenario) {
   auto formation = lab::form(scenario);
   if (!formation) {
-    return tl::unexpected(std::move(formation.error()));
+    return std::unexpected(std::move(formation.error()));
   }
   const auto login = client::find_login();
   if (!login) {
-    return tl::unexpected(login.error());
+    return std::unexpected(login.error());
   }
   ClusterConfig config;
   if (*login) {
@@ -61,7 +61,7 @@ Result<ClusterConfig> configure(const lab::Scenario& scenario) {
       do {  // the system may choose the same one again
         const auto free = free_port();
         if (!free) {
-          return tl::unexpected(free.error());
+          return std::unexpected(free.error());
         }
         *port = *free;
       } while (!used.insert(*port).second);
@@ -98,7 +98,7 @@ Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& s
                                                           bool traced) {
   auto config = configure(scenario);
   if (!config) {
-    return tl::unexpected(std::move(config.error()));
+    return std::unexpected(std::move(config.error()));
   }
   for (const auto& node : config->nodes) {
     if (const auto taken = taken_port(node)) {
@@ -107,33 +107,33 @@ Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& s
   }
   std::unique_ptr<ProcessStage> stage(new ProcessStage(directory, std::move(*config)));
   if (auto locked = stage->dir_.lock(true); !locked) {
-    return tl::unexpected(std::move(locked.error()));
+    return std::unexpected(std::move(locked.error()));
   }
   if (auto made = write_certificate(directory, stage->config_); !made) {
-    return tl::unexpected(std::move(made.error()));
+    return std::unexpected(std::move(made.error()));
   }
   if (auto written = stage->dir_.write_config(stage->config_); !written) {
-    return tl::unexpected(std::move(written.error()));
+    return std::unexpected(std::move(written.error()));
   }
   if (auto written = stage->dir_.write_zones(scenario.node_zones()); !written) {
-    return tl::unexpected(std::move(written.error()));
+    return std::unexpected(std::move(written.error()));
   }
   if (traced) {
     stage->dir_.enable_traces();
   }
   auto members = start_all(stage->dir_, stage->config_, Orphan::kDies);
   if (!members) {
-    return tl::unexpected(std::move(members.error()));
+    return std::unexpected(std::move(members.error()));
   }
   for (auto& one : *members) {
     const auto id = one.config.id;
     stage->member(id) = std::move(one);
   }
   if (auto spread = await_zones(stage->dir_, stage->config_); !spread) {
-    return tl::unexpected(std::move(spread.error()));
+    return std::unexpected(std::move(spread.error()));
   }
   if (auto whole = stage->await_whole(); !whole) {
-    return tl::unexpected(std::move(whole.error()));
+    return std::unexpected(std::move(whole.error()));
   }
   return stage;
 }
@@ -183,7 +183,8 @@ void ProcessStage::restart_trace() {
   for (const auto& node : config_.nodes) {
     std::error_code ignored;
     std::filesystem::resize_file(dir_.trace_path(node.id), 0, ignored);
-    ask_status(node);  // so that the node records its state before the run begins
+    static_cast<void>(
+        ask_status(node));  // so that the node records its state before the run begins
   }
 }
 
@@ -219,7 +220,7 @@ Result<void> ProcessStage::run(NodeId node) {
   }
   auto process = dir_.start(node, Orphan::kDies);
   if (!process) {
-    return tl::unexpected(std::move(process.error()));
+    return std::unexpected(std::move(process.error()));
   }
   one = Member{*config_.find(node), std::move(*process)};
   return await(dir_, *one, Readiness::kAnswers, Clock::now() + kStartPatience);
@@ -257,7 +258,7 @@ Result<void> ProcessStage::act(lab::FaultVerb verb, NodeId node) {
 Result<void> ProcessStage::mend() {
   for (const auto& node : config_.nodes) {
     if (frozen_[node.id.value() - 1]) {
-      act(lab::FaultVerb::kResume, node.id);
+      static_cast<void>(act(lab::FaultVerb::kResume, node.id));
     }
     if (auto up = run(node.id); !up) {
       return up;

@@ -50,7 +50,7 @@ Result<BlockingPop> parse_multi_pop(std::span<const ByteView> args, bool sorted)
   const auto end_at = pop.first_key + pop.keys;
   const auto front = names_front(end_at < args.size() ? args[end_at] : ByteView(), sorted);
   if (!front) {
-    return tl::unexpected(front.error());
+    return std::unexpected(front.error());
   }
   pop.front = *front;
   auto options = args.subspan(end_at + 1);
@@ -135,7 +135,7 @@ Result<BlockingPop> parse_blocking_pop(const Command& command) {
   const auto args = key_args(command);
   return parse_pop_form(static_cast<Call>(command.number), args).and_then([&](BlockingPop pop) {
     const auto timeout = pop.form == BlockingPop::Form::kMany ? args.front() : args.back();
-    return parse_timeout_ms(timeout).map([&](std::int64_t ms) {
+    return parse_timeout_ms(timeout).transform([&](std::int64_t ms) {
       pop.timeout_ms = ms;
       return pop;
     });

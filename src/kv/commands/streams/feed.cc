@@ -204,11 +204,11 @@ Result<void> check_feed_use(const Command& command, const Table& table, FeedCall
   if (caller == FeedCaller::kNested || is_transaction(command.op)) {
     const Error error{ErrorCode::kRefused,
                       "transactions, scripts and KV.ONCE can use only XACK on a change feed"};
-    return tl::unexpected(is_transaction(command.op) ? discarded_because_of(error) : error);
+    return std::unexpected(is_transaction(command.op) ? discarded_because_of(error) : error);
   }
   const bool claims = is_one_of(command, {Call::xclaim, Call::xautoclaim});
   if (!claims && !is_one_of(command, {Call::xgroup, Call::xreadgroup, Call::xnack})) {
-    return tl::unexpected(feed_is_read_only());
+    return std::unexpected(feed_is_read_only());
   }
   if (claims && command.has(kWriteOnly)) {
     return fail(ErrorCode::kNoPerm, "claiming the entries of a change feed needs read access");

@@ -41,7 +41,7 @@ Result<IdRange> parse_range(ByteView first, ByteView last) {
   const bool after = first.starts_with('(');
   const auto start = after ? parse_id(first.substr(1)) : parse_bound(first);
   if (!start) {
-    return tl::unexpected(start.error());
+    return std::unexpected(start.error());
   }
   if (after && *start == kMaxStreamId) {
     return fail(ErrorCode::kGeneric, "invalid start ID for the interval");
@@ -49,7 +49,7 @@ Result<IdRange> parse_range(ByteView first, ByteView last) {
   const bool before = last.starts_with('(');
   const auto end = before ? parse_id(last.substr(1), UINT64_MAX) : parse_bound(last, UINT64_MAX);
   if (!end) {
-    return tl::unexpected(end.error());
+    return std::unexpected(end.error());
   }
   if (before && *end == kMinStreamId) {
     return fail(ErrorCode::kGeneric, "invalid end ID for the interval");
@@ -62,7 +62,7 @@ Result<std::vector<StreamId>> parse_ids(const CallStep& step, Span arguments) {
   for (auto i = arguments.first; i < arguments.end; ++i) {
     const auto id = parse_id(step.arg(i));
     if (!id) {
-      return tl::unexpected(id.error());
+      return std::unexpected(id.error());
     }
     ids.push_back(*id);
   }

@@ -33,7 +33,7 @@ Result<void> parse_claim_option(const CallStep& step, std::size_t& i, ClaimOptio
     return {};
   }
   if (has_value && name == "LASTID") {
-    return parse_id(step.arg(++i)).map([&](StreamId id) { options.last_delivered = id; });
+    return parse_id(step.arg(++i)).transform([&](StreamId id) { options.last_delivered = id; });
   }
   if (!has_value || (name != "IDLE" && name != "TIME" && name != "RETRYCOUNT")) {
     return fail(ErrorCode::kGeneric, "Unrecognized XCLAIM option '{}'", printable(step.arg(i)));
@@ -70,7 +70,7 @@ Result<ClaimOptions> parse_claim(const CallStep& step) {
   }
   for (; i < step.count(); ++i) {
     if (const auto parsed = parse_claim_option(step, i, options); !parsed) {
-      return tl::unexpected(parsed.error());
+      return std::unexpected(parsed.error());
     }
   }
   return options;
@@ -83,7 +83,7 @@ Result<ClaimOptions> parse_autoclaim(const CallStep& step) {
   }
   const auto range = parse_range(step.arg(4), "+");
   if (!range) {
-    return tl::unexpected(range.error());
+    return std::unexpected(range.error());
   }
   ClaimOptions options{*min_idle_ms, step.now.value()};
   options.range = *range;
@@ -152,7 +152,7 @@ Result<void> check_group_limit(const CallStep& step, const FoundGroup& found,
                                const ClaimOptions& options) {
   if (is_at_group_limit(step, step.arg(0)) &&
       (options.force || !found.stream.consumer(found.group, step.arg(2)))) {
-    return tl::unexpected(group_limit_error());
+    return std::unexpected(group_limit_error());
   }
   return {};
 }

@@ -51,9 +51,11 @@ Result<void> parse_strategy(const CallStep& step, std::size_t& i, Trim& trim) {
     trim.approximate = step.arg(i++) == "~";
   }
   if (by_length) {
-    return parse_length(step.arg(i), "MAXLEN").map([&](std::size_t n) { trim.max_length = n; });
+    return parse_length(step.arg(i), "MAXLEN").transform([&](std::size_t n) {
+      trim.max_length = n;
+    });
   }
-  return parse_id(step.arg(i)).map([&](StreamId id) { trim.min_id = id; });
+  return parse_id(step.arg(i)).transform([&](StreamId id) { trim.min_id = id; });
 }
 
 Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
@@ -65,7 +67,8 @@ Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
     if (has_value && (same_word(step.arg(i), "MAXLEN") || same_word(step.arg(i), "MINID"))) {
       parsed = parse_strategy(step, i, options.trim);
     } else if (has_value && same_word(step.arg(i), "LIMIT")) {
-      parsed = parse_length(step.arg(++i), "LIMIT").map([&](auto n) { options.trim.limit = n; });
+      parsed =
+          parse_length(step.arg(++i), "LIMIT").transform([&](auto n) { options.trim.limit = n; });
     } else if (const auto policy = parse_delete_policy(step.arg(i));
                policy && has_redis8_options && !options.trim.policy) {
       options.trim.policy = policy;
@@ -80,7 +83,7 @@ Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
       break;
     }
     if (!parsed) {
-      return tl::unexpected(parsed.error());
+      return std::unexpected(parsed.error());
     }
   }
   return options;
@@ -153,7 +156,7 @@ Result<RequestedId> parse_requested_id(ByteView text) {
   }
   const auto dash = text.find('-');
   const bool any_seq = dash != ByteView::npos && text.substr(dash) == "-*";
-  return parse_id(any_seq ? text.substr(0, dash) : text).map([any_seq](StreamId id) {
+  return parse_id(any_seq ? text.substr(0, dash) : text).transform([any_seq](StreamId id) {
     return RequestedId{id.ms, any_seq ? std::nullopt : std::optional(id.seq)};
   });
 }
@@ -252,7 +255,7 @@ Result<SetIdOptions> parse_setid_options(const CallStep& step, StreamId last_id)
     } else if (has_value && same_word(step.arg(i), "MAXDELETEDID")) {
       const auto id = parse_id(step.arg(i + 1));
       if (!id) {
-        return tl::unexpected(id.error());
+        return std::unexpected(id.error());
       }
       if (last_id < *id) {
         return fail(ErrorCode::kGeneric,

@@ -24,7 +24,7 @@ Result<GroupOptions> parse_group_options(const CallStep& step) {
       }
       options.entries_read = static_cast<std::uint64_t>(*read);
     } else {
-      return tl::unexpected(subcommand_syntax_error(step));
+      return std::unexpected(subcommand_syntax_error(step));
     }
   }
   return options;

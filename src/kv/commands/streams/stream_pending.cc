@@ -27,7 +27,7 @@ Result<PendingQuery> parse_pending_query(const CallStep& step) {
   const auto count = parse_count(step.arg(start + 2));
   const auto range = parse_range(step.arg(start), step.arg(start + 1));
   if (!count || !range) {
-    return tl::unexpected(count ? range.error() : count.error());
+    return std::unexpected(count ? range.error() : count.error());
   }
   return PendingQuery{*min_idle_ms, *range, *count,
                       start + 3 < step.count() ? std::optional(step.arg(start + 3)) : std::nullopt};

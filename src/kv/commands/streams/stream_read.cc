@@ -79,7 +79,7 @@ Result<void> check_feed_read(const CallStep& step, const StreamRead& read, const
   }
   if (group && is_at_group_limit(step, source.key) &&
       ((wants_new && !read.no_ack) || !feed.consumer(*group, read.consumer))) {
-    return tl::unexpected(group_limit_error());
+    return std::unexpected(group_limit_error());
   }
   return {};
 }

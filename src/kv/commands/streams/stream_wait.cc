@@ -77,13 +77,13 @@ Result<StreamRead> parse_stream_read(const Command& command) {
     if (left > 0 && same_word(args[i], "BLOCK")) {
       const auto ms = parse_block_ms(args[++i]);
       if (!ms) {
-        return tl::unexpected(ms.error());
+        return std::unexpected(ms.error());
       }
       read.block_ms = *ms;
     } else if (left > 0 && same_word(args[i], "CLAIM") && !legacy::lacks_redis8_options(command)) {
       const auto ms = parse_claim_idle_ms(args[++i], grouped);
       if (!ms) {
-        return tl::unexpected(ms.error());
+        return std::unexpected(ms.error());
       }
       read.claim_idle_ms = *ms;
     } else if (left > 0 && same_word(args[i], "COUNT")) {

@@ -227,7 +227,7 @@ TEST_F(BitmapTest, DumpAndExportCompressOmittedPages) {
   int equal = 0;
   const auto compare = [&](const rdb::Item& item) { equal += item.name == value ? 1 : 0; };
   const auto read_key = [&](const rdb::Key& key) {
-    return rdb::read_value(key.value, {}, {.on_item = compare}).map([](const auto&) {});
+    return rdb::read_value(key.value, {}, {.on_item = compare}).transform([](const auto&) {});
   };
   EXPECT_TRUE(rdb::read_file(file + '\xff' + Bytes(8, '\0'), {}, {.on_key = read_key}));
   EXPECT_EQ(equal, 2);

@@ -143,7 +143,7 @@ Result<ScriptHost::Source> ScriptHost::take_text() {
     return source;
   }
   if (auto error = script::check(source.id, text); !error.empty()) {
-    return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+    return std::unexpected(Error{ErrorCode::kScript, std::move(error)});
   }
   runner_.cached_scripts_.emplace(id, share(Bytes(text)));
   Command cache{.op = Op::kCacheScript, .args = {source.id, text}};
@@ -163,10 +163,10 @@ Result<void> ScriptHost::load(Bytes& out) {
     const auto limit = script_memory_limit(runner_.state_.options);
     if (scripts_.loaded_bytes() + runner_.script_effects_.size() + Scripts::loaded_size(text) >
         limit) {
-      return tl::unexpected(too_much_code(limit));
+      return std::unexpected(too_much_code(limit));
     }
     if (auto error = script::check(id, text); !error.empty()) {
-      return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+      return std::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
     runner_.cached_scripts_.emplace(id, share(Bytes(text)));
     encode(Command{.op = Op::kCacheScript, .flags = kOnlyLoads, .args = {id, text}},
@@ -242,7 +242,7 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     runner_.memory_before_ = memory_before;
     runner_.effects_.resize(effects_before);
   }
-  return tl::unexpected(
+  return std::unexpected(
       interruption_.value_or(Error{ErrorCode::kScript, std::move(outcome.error)}));
 }
 
@@ -324,7 +324,7 @@ Result<void> ScriptHost::prepare(Command& command) {
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
     if (auto refusal = check_maxmemory(&cmd::spec_of(command))) {
-      return tl::unexpected(std::move(*refusal));
+      return std::unexpected(std::move(*refusal));
     }
     ignores_maxmemory_ = true;
   }
@@ -387,7 +387,7 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
       }
     }
     if (auto prepared = prepare(*command); !prepared) {
-      command = tl::unexpected(std::move(prepared.error()));
+      command = std::unexpected(std::move(prepared.error()));
     }
   }
   if (!command) {

@@ -70,7 +70,7 @@ std::string with_word(fmt::format_string<std::string> what, ByteView word) {
 }
 
 Result<void> check_acl(Args args) {
-  return check_subcommand(args, kAclForms).map([](ByteView) {});
+  return check_subcommand(args, kAclForms).transform([](ByteView) {});
 }
 
 void reply_words(const std::vector<ByteView>& words, ReplyWriter& reply) {
@@ -224,7 +224,7 @@ void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) 
   asked = call.command().args;
   const auto parsed =
       fits ? parse(call.command(), {.value_bytes = runtime_.options().kv.max_value_bytes})
-           : Result<Parsed>(tl::unexpected(fits.error()));
+           : Result<Parsed>(std::unexpected(fits.error()));
   if (!parsed) {
     return reply.error(parsed.error());
   }

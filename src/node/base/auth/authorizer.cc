@@ -38,7 +38,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   }
   if (session.login.crowded) {
     session.ends = true;
-    return tl::unexpected(
+    return std::unexpected(
         deps_.quotas.too_many_connections(*deps_.users.current().find(access::kDefaultUser)));
   }
   if (session.login.user == nullptr) {
@@ -51,9 +51,9 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   const bool asks_founder =
       parsed.handler == Handler::kKvMembers && args.size() == 2 && !deps_.metadata.is_formed();
   if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler) && !asks_founder) {
-    return tl::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
-                              ? users_unknown()
-                              : deps_.health.not_formed());
+    return std::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
+                               ? users_unknown()
+                               : deps_.health.not_formed());
   }
   const auto denial = denial_for(*session.login.user, session.keyspace, parsed, args);
   if (denial.reason == Denial::Reason::kNone) {
@@ -69,7 +69,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
 
 Result<void> Authorizer::authorize(const Session& session, const access::ClusterCommand& command) {
   if (command.use == access::ClusterCommand::Use::kKeys && !deps_.users.directory().is_known()) {
-    return tl::unexpected(users_unknown());
+    return std::unexpected(users_unknown());
   }
   const auto denial = denial_for(*session.login.user, command);
   return denial.reason == Denial::Reason::kNone ? Result<void>() : deny(session, denial);
@@ -78,21 +78,21 @@ Result<void> Authorizer::authorize(const Session& session, const access::Cluster
 Result<void> Authorizer::deny(const Session& session, const Denial& denial) {
   const auto object = printable(denial.object.substr(0, kShownWord));
   log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
-  return tl::unexpected(denial_error(denial, session.login.user->name));
+  return std::unexpected(denial_error(denial, session.login.user->name));
 }
 
 Result<void> Authorizer::authorize_hosted(const Session& lane, const Parsed& parsed,
                                           Args args) const {
   const auto* const user = deps_.users.current().find(lane.hosted->user());
   if (!deps_.users.directory().is_known()) {
-    return tl::unexpected(users_unknown());
+    return std::unexpected(users_unknown());
   }
   if (user == nullptr || !user->on) {
     return fail(ErrorCode::kNoAuth);
   }
   const auto denial = denial_for(*user, lane.keyspace, parsed, args);
   return denial.reason == Denial::Reason::kNone ? Result<void>()
-                                                : tl::unexpected(denial_error(denial, user->name));
+                                                : std::unexpected(denial_error(denial, user->name));
 }
 
 Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,

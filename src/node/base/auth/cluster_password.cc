@@ -34,7 +34,7 @@ store::Operation put_password_setting(ByteView hash) {
 
 // Removing the setting is no edit, so a later value replaces the one before the removal.
 Result<void> PasswordSetting::open(const store::Store& store) {
-  return store.record(kPasswordSettingRecord).map([this](const std::optional<Bytes>& stored) {
+  return store.record(kPasswordSettingRecord).transform([this](const std::optional<Bytes>& stored) {
     previous_ = stored ? decode_cluster_password(*stored) : std::nullopt;
     is_pending_ = !previous_ || (!hash_.empty() && hash_ != *previous_);
   });

@@ -46,7 +46,7 @@ Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, 
       guesses_.failed(name, session.address, deps_.runtime.now().mono);
     }
     if (!deps_.users.directory().is_known()) {
-      return tl::unexpected(users_unknown());
+      return std::unexpected(users_unknown());
     }
     login_log_.failed(name, session.address, deps_.runtime.now().mono, deps_.runtime.log_lines());
     deps_.denials.add({"auth", "toplevel", std::string(command),
@@ -57,7 +57,7 @@ Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, 
   }
   if (deps_.quotas.is_full(session, *user)) {
     deps_.quotas.on_rejected();
-    return tl::unexpected(deps_.quotas.too_many_connections(*user));
+    return std::unexpected(deps_.quotas.too_many_connections(*user));
   }
   set_user(session, user);
   session.login.crowded = false;

@@ -8,7 +8,7 @@ constexpr ByteView kPasswordResetRecord = "password-reset";
 }  // namespace
 
 Result<Bytes> read_password_reset(const store::Store& store) {
-  return store.record(kPasswordResetRecord).map([](const auto& stored) {
+  return store.record(kPasswordResetRecord).transform([](const auto& stored) {
     return stored.value_or(Bytes());
   });
 }

@@ -25,7 +25,7 @@ void append_passwords(std::vector<Bytes>& all, const std::vector<Bytes>& more) {
 Result<void> PeerAccess::open(const store::Store& store) {
   auto admission = read_admission_passwords(store);
   if (!admission) {
-    return tl::unexpected(admission.error());
+    return std::unexpected(admission.error());
   }
   admission_passwords_ = std::move(*admission);
   refresh();
@@ -35,7 +35,7 @@ Result<void> PeerAccess::open(const store::Store& store) {
       has_caught_up() || cluster_.bootstrap.is_restored()
           ? protects(users_.directory().default_user(), needs)
           : !needs.any() || !options.password.empty() || !admission_passwords_.empty();
-  return is_protected ? Result<void>() : tl::unexpected(unprotected(needs));
+  return is_protected ? Result<void>() : std::unexpected(unprotected(needs));
 }
 
 bool PeerAccess::is_open_to_network() const {

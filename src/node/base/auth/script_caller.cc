@@ -102,7 +102,7 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
       }
       auto parsed = parse_in_script(words, max_value_bytes);
       return parsed ? Result<Command>(std::move(parsed->command))
-                    : tl::unexpected(std::move(parsed.error()));
+                    : std::unexpected(std::move(parsed.error()));
     };
   }
   return [max_value_bytes, user = decode_rights(rights),
@@ -112,7 +112,7 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
     }
     auto parsed = parse_in_script(words, max_value_bytes);
     if (!parsed) {
-      return tl::unexpected(std::move(parsed.error()));
+      return std::unexpected(std::move(parsed.error()));
     }
     const auto rules = user.name.empty() ? KeyRules::kOldScript : KeyRules::kCurrent;
     const auto denial = judge(user, *parsed, words, rules);
@@ -120,7 +120,7 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
       refused.push_back({denial.reason, printable(denial.object.substr(0, kShownWord))});
     }
     if (denial.reason != Denial::Reason::kNone && rules == KeyRules::kCurrent) {
-      return tl::unexpected(denial_error(denial, user.name, "ACL failure in script: "));
+      return std::unexpected(denial_error(denial, user.name, "ACL failure in script: "));
     }
     switch (denial.reason) {
       case Denial::Reason::kNone:

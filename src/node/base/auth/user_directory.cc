@@ -34,7 +34,7 @@ Result<void> UserDirectory::restore(const store::Store& store, const kv::Machine
                                     bool joined) {
   auto reset = setting_.open(store).and_then([&] { return read_password_reset(store); });
   if (!reset) {
-    return tl::unexpected(reset.error());
+    return std::unexpected(reset.error());
   }
   reset_ = std::move(*reset);
   known_ = joined;
@@ -42,12 +42,12 @@ Result<void> UserDirectory::restore(const store::Store& store, const kv::Machine
   durable_version_ = applied_->version;
   const auto extent = store.log(kMetaPartition);
   if (!extent) {
-    return tl::unexpected(extent.error());
+    return std::unexpected(extent.error());
   }
   for (auto from = meta.applied().next(); from <= extent->last;) {
     const auto entries = store.read_log(kMetaPartition, from, extent->last, kUserScanBytes);
     if (!entries) {
-      return tl::unexpected(entries.error());
+      return std::unexpected(entries.error());
     }
     CHECK(!entries->empty(), "the partition was opened from this log");
     for (const auto& entry : *entries) {

@@ -21,7 +21,7 @@ bool is_users_change(Handler handler, Args args) {
 Result<void> UsersChange::start(Session& session, const Command&) {
   const auto users = next_users();
   if (!users) {
-    return tl::unexpected(users.error());
+    return std::unexpected(users.error());
   }
   // Refused, if the row is no longer what this node knows.
   const auto old = encode(users_.directory().applied());
@@ -60,7 +60,7 @@ std::optional<Error> UsersChange::cancel(Session& session) {
 
 Result<access::Users> UsersChange::next_users() {
   if (!deps_.metadata.is_formed()) {
-    return tl::unexpected(deps_.health.not_formed());
+    return std::unexpected(deps_.health.not_formed());
   }
   const auto words = unpack(words_);
   const auto args = std::span(words).subspan(2);
@@ -76,12 +76,12 @@ Result<access::Users> UsersChange::next_users() {
     }
   } else {
     if (const auto fits = access::check_user_name(args[0]); !fits) {
-      return tl::unexpected(fits.error());
+      return std::unexpected(fits.error());
     }
     auto& user = users.all[Bytes(args[0])];
     user.name = args[0];
     if (const auto applied = access::apply(catalog(), args.subspan(1), user); !applied) {
-      return tl::unexpected(applied.error());
+      return std::unexpected(applied.error());
     }
   }
   if (args[0] == access::kDefaultUser &&

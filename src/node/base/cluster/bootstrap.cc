@@ -32,7 +32,7 @@ bool asks_for_vote(const raft::Message& message) {
 Result<void> Bootstrap::open(const store::Store& store) {
   const auto formation = read_formation(store);
   if (!formation) {
-    return tl::unexpected(formation.error());
+    return std::unexpected(formation.error());
   }
   formation_ = *formation;
   // Once a list is stored, the file provides only addresses.

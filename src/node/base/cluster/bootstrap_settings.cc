@@ -73,7 +73,7 @@ std::optional<SettingDifference> compare_setting(const std::string& name, const 
 Result<void> BootstrapSettings::open(const store::Store& store) {
   const auto stored = store.record(kBootstrapSettingsRecord);
   if (!stored) {
-    return tl::unexpected(stored.error());
+    return std::unexpected(stored.error());
   }
   const auto& settings = runtime_.options().bootstrap_settings;
   if (!*stored) {

@@ -162,7 +162,7 @@ Result<void> Faults::apply(ByteView text, Now now) {
   }
   const auto command = parse_fault(split_words(text), membership_.nodes());
   if (!command) {
-    return tl::unexpected(command.error());
+    return std::unexpected(command.error());
   }
   if (command->verb == FaultCommand::Verb::kStatus || !put_in_force(*command, now)) {
     return fail(ErrorCode::kGeneric, "KV.FAULT: the command does not apply to node {}",

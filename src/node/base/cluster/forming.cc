@@ -20,7 +20,7 @@ constexpr ByteView kRestoringRecord = "restoring";
 Result<Formation> read_formation(const store::Store& store) {
   const auto record = store.record(kFormationRecord);
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   if (!*record) {
     return Formation();
@@ -57,7 +57,7 @@ Result<void> check_restored(const store::Store& store) {
 Result<void> check_members(const store::Store& store, const std::vector<NodeId>& members) {
   const auto bytes = store.partition_record(kMetaPartition);
   if (!bytes) {
-    return tl::unexpected(bytes.error());
+    return std::unexpected(bytes.error());
   }
   const auto record = *bytes ? kv::Machine::decode(**bytes) : std::nullopt;
   raft::Config config;

@@ -34,7 +34,7 @@ std::string format_healing_limit(Duration limit) {
 
 Settings::Definition healing_setting(std::function<void(Duration)> apply) {
   const auto normalize = [](ByteView text) -> Result<Bytes> {
-    return parse_healing_limit(text).map(format_healing_limit);
+    return parse_healing_limit(text).transform(format_healing_limit);
   };
   return {kHealingSettingName, Settings::Scope::kCluster, "0", normalize,
           [apply = std::move(apply)](ByteView text) {

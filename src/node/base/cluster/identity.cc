@@ -33,7 +33,7 @@ Result<Identity> read_or_form(const store::Store& store, ClusterId cluster, Node
                               Incarnation incarnation) {
   const auto stored = read_identity(store);
   if (!stored) {
-    return tl::unexpected(stored.error());
+    return std::unexpected(stored.error());
   }
   const auto& identity = *stored;
   if (!identity) {
@@ -81,7 +81,7 @@ Result<Identity> identify(store::Store& store, ClusterId cluster, NodeId node,
   batch.sync = true;
   batch.operations.push_back(put_identity(*identity));
   if (const auto written = store.write({&batch}); !written) {
-    return tl::unexpected(written.error());
+    return std::unexpected(written.error());
   }
   return identity;
 }

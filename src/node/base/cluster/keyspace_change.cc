@@ -24,7 +24,7 @@ bool flushes_all(const Keyspace& chosen, const Keyspace& other) {
 Result<void> KeyspaceChange::start(Session& session, const Command&) {
   const auto table = next_table();
   if (!table) {
-    return tl::unexpected(table.error());
+    return std::unexpected(table.error());
   }
   replicas_ = flushed_replicas(*table);
   for (const auto node : replicas_) {
@@ -153,7 +153,7 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
 
 Result<KeyspaceTable> KeyspaceChange::next_table() const {
   if (!deps_.metadata.is_formed()) {
-    return tl::unexpected(deps_.health.not_formed());
+    return std::unexpected(deps_.health.not_formed());
   }
   auto table = deps_.metadata.keyspaces();
   ++table.version;
@@ -180,7 +180,7 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
                     keyspace.id.value(), keyspace.name, keyspace.name);
       }
     }
-    return assign_nodes(table.add(keyspace_), table.members).map([&] { return table; });
+    return assign_nodes(table.add(keyspace_), table.members).transform([&] { return table; });
   }
   if (found == nullptr) {
     return fail(ErrorCode::kNoKeyspace);

@@ -140,7 +140,7 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
                                    list.version == 0 ? membership_.nodes().size()
                                                      : list.in_state(MemberState::kActive).size());
     if (!keyspace) {
-      return tl::unexpected(keyspace.error());
+      return std::unexpected(keyspace.error());
     }
     const auto names_count = [](ByteView option) {
       return option.find('=') == 1 && option != "w=1" && option != "r=1";
@@ -150,13 +150,13 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
     }
     if (keyspace->level) {
       if (auto met = provided_level(*keyspace, *keyspace->level, metadata_.voters().size()); !met) {
-        return tl::unexpected(std::move(met.error()));
+        return std::unexpected(std::move(met.error()));
       }
     }
     if (auto fits =
             check_leader_zones(*keyspace, list).and_then([&] { return check_create_(*keyspace); });
         !fits) {
-      return tl::unexpected(std::move(fits.error()));
+      return std::unexpected(std::move(fits.error()));
     }
     return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
                                             std::move(*keyspace));

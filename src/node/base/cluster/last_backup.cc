@@ -20,7 +20,7 @@ class LastBackupChange final : public MetadataChange {
   Result<void> start(Session& session, const Command&) override {
     const auto time = completed_(session.id);
     if (!time) {
-      return tl::unexpected(time.error());
+      return std::unexpected(time.error());
     }
     const auto value = std::to_string(time->value());
     Command command;

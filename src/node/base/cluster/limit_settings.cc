@@ -20,7 +20,7 @@ constexpr std::uint64_t kMinScriptMemoryBytes = std::uint64_t{1} << 20;
 
 Result<std::uint64_t> parse_time_limit(ByteView text) {
   return parse_duration(text, {.bare_unit = 1ms, .resolution = 1ms, .min = 1ms})
-      .map([](Duration time) { return static_cast<std::uint64_t>(time / 1ms); });
+      .transform([](Duration time) { return static_cast<std::uint64_t>(time / 1ms); });
 }
 
 Result<std::uint64_t> parse_memory_limit(std::uint64_t min, ByteView text) {
@@ -58,7 +58,8 @@ Result<Bytes> normalize_client_limit(ByteView text) {
     }
     return std::to_string(*percent) + (*percent == 0 ? "" : "%");
   }
-  return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
+  return parse_memory_value(text).transform(
+      [](std::uint64_t bytes) { return std::to_string(bytes); });
 }
 
 // A number of milliseconds, bytes or entries. `set` gets nothing for `default`.
@@ -68,7 +69,7 @@ Settings::Definition numeric_limit(ByteView name, Parse parse, Set set, Get get)
     if (same_word(text, "DEFAULT")) {
       return Bytes(kStartupLimit);
     }
-    return parse(text).map([](std::uint64_t value) { return std::to_string(value); });
+    return parse(text).transform([](std::uint64_t value) { return std::to_string(value); });
   };
   return {name,
           Settings::Scope::kCluster,

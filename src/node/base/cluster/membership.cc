@@ -49,7 +49,7 @@ Result<void> Membership::open(const store::Store& store) {
   const auto announced = store.record(kAnnouncedRecord);
   const auto ports = store.record(kClusterPortsRecord);
   if (!announced || !ports) {
-    return tl::unexpected(announced ? ports.error() : announced.error());
+    return std::unexpected(announced ? ports.error() : announced.error());
   }
   cluster_ports_ = decode_cluster_ports(ports->value_or(Bytes()));
   for (const auto& [node, address] : decode_announced(announced->value_or(Bytes()))) {

@@ -38,7 +38,7 @@ Result<void> SendRequest::start(Session& session, const Command&) {
   const auto args = unpack(words_);
   auto to = receivers(args);
   if (!to) {
-    return tl::unexpected(to.error());
+    return std::unexpected(to.error());
   }
   receivers_ = std::move(*to);
   const TellMessage message{sent_, args[2]};

@@ -38,7 +38,7 @@ class SettingsChange final : public MetadataChange {
 
   Result<void> start(Session& session, const Command&) override {
     if (!deps_.metadata.is_formed()) {
-      return tl::unexpected(deps_.health.not_formed());
+      return std::unexpected(deps_.health.not_formed());
     }
     StoredSettings stored(deps_.meta.machine());
     auto merged = values_;

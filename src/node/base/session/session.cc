@@ -58,7 +58,7 @@ Result<void> check_client_name(ByteView name) {
 
 Result<void> set_client_name(Session& session, std::string& field, ByteView value) {
   if (value.size() > field.size() && !session.account->has_room(string_bytes(value.size()))) {
-    return tl::unexpected(session.account->memory().refuse());
+    return std::unexpected(session.account->memory().refuse());
   }
   std::string(value).swap(field);
   session.charges.names.set(string_bytes(session.name.capacity()) +

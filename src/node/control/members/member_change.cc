@@ -6,7 +6,7 @@ namespace kvorum::node {
 
 Result<void> MemberChange::start(Session& session, const Command&) {
   if (!deps_.metadata.is_formed()) {
-    return tl::unexpected(deps_.health.not_formed());
+    return std::unexpected(deps_.health.not_formed());
   }
   auto view = observer_.view();
   view.health.broken_links = broken_links(view.up);
@@ -44,7 +44,7 @@ Result<void> MemberChange::apply_to(KeyspaceTable& table, const ClusterView& vie
     return remove_member(table, *removal, view);
   }
   if (const auto* applicant = std::get_if<Applicant>(&action_)) {
-    return add_member(table, *applicant, view).map([this](NodeId id) { added_ = id; });
+    return add_member(table, *applicant, view).transform([this](NodeId id) { added_ = id; });
   }
   return cancel_removal(table, std::get<Cancellation>(action_).node, view);
 }

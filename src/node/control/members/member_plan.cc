@@ -344,7 +344,7 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
   auto& list = table.members;
   const auto known = find_applicant(list, applicant);
   if (!known) {
-    return tl::unexpected(known.error());
+    return std::unexpected(known.error());
   }
   if (const auto* member = *known) {
     if (has_node(view.up, member->id) || member->state > MemberState::kActive) {
@@ -366,7 +366,7 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                                                 : check_no_other_change(list, id, working);
       })
       .and_then([&] { return check_no_first_placement(table, view); })
-      .map([&] {
+      .transform([&] {
         list.members.insert(std::ranges::lower_bound(list.members, id, {}, &ClusterMember::id),
                             {id, applicant.address, MemberState::kJoining});
         return id;

@@ -49,20 +49,20 @@ Result<NodeAddress> parse_node_address(ByteView text, ByteView client_port, Byte
 Result<MemberChange::Action> parse_applicant(Args args) {
   auto address = parse_node_address(args[0], args[1], args[2]);
   if (!address) {
-    return tl::unexpected(address.error());
+    return std::unexpected(address.error());
   }
   Applicant applicant{std::move(*address)};
   for (std::size_t i = 3; i + 1 < args.size(); i += 2) {
     const auto parsed =
         same_word(args[i], "ID")
-            ? parse_node_id(args[i + 1]).map([&](NodeId id) { applicant.id = id; })
+            ? parse_node_id(args[i + 1]).transform([&](NodeId id) { applicant.id = id; })
         : same_word(args[i], "VIA")
-            ? parse_node_address(args[i + 1], "1", "1").map([&](const NodeAddress& via) {
+            ? parse_node_address(args[i + 1], "1", "1").transform([&](const NodeAddress& via) {
                 applicant.via = via.host;
               })
             : fail(ErrorCode::kSyntax);
     if (!parsed) {
-      return tl::unexpected(parsed.error());
+      return std::unexpected(parsed.error());
     }
   }
   return applicant;
@@ -140,7 +140,7 @@ Result<RequestPtr> MembersCommand::make_request(Args args) {
                                           std::move(action));
   };
   if (word == "ADD" && args.size() >= 5 && args.size() % 2 == 1) {
-    return parse_applicant(args.subspan(2)).map(change);
+    return parse_applicant(args.subspan(2)).transform(change);
   }
   if (word == "REMOVE" && args.size() >= 3) {
     const auto has = [options = args.subspan(3)](ByteView name) {
@@ -149,20 +149,21 @@ Result<RequestPtr> MembersCommand::make_request(Args args) {
     const bool force = has("FORCE");
     const bool ignores_zones = has("IGNOREZONES");
     if (args.size() == 3U + (force ? 1 : 0) + (ignores_zones ? 1 : 0)) {
-      return parse_node_id(args[2]).map([&](NodeId node) {
+      return parse_node_id(args[2]).transform([&](NodeId node) {
         return change(Removal{node, force, ignores_zones});
       });
     }
   }
   if (word == "CANCEL" && args.size() <= 3) {
-    return (args.size() == 3 ? parse_node_id(args[2]) : NodeId()).map([&](NodeId node) {
+    return (args.size() == 3 ? parse_node_id(args[2]) : NodeId()).transform([&](NodeId node) {
       return change(MemberChange::Cancellation{node});
     });
   }
   if (word == "PROBE" && args.size() == 4) {
-    return parse_node_address(args[2], args[3], args[3]).map([this](NodeAddress to) -> RequestPtr {
-      return std::make_unique<ProbeRequest>(*this, std::move(to));
-    });
+    return parse_node_address(args[2], args[3], args[3])
+        .transform([this](NodeAddress to) -> RequestPtr {
+          return std::make_unique<ProbeRequest>(*this, std::move(to));
+        });
   }
   return nullptr;
 }

@@ -224,7 +224,7 @@ Result<void> Recovery::choose(const MembersMessage& message) {
   if (!choice) {
     return fail(ErrorCode::kSyntax);
   }
-  return check_prepared(message).map([&] {
+  return check_prepared(message).transform([&] {
     std::set<PartitionId> discarded;
     for (const auto& [id, decision] : choice->partitions) {
       auto* const partition = deps_.partitions.find(id);
@@ -247,7 +247,7 @@ Result<void> Recovery::commit(const MembersMessage& message) {
   if (!has_valid_partitions(*plan, deps_.cluster.metadata)) {
     return fail(ErrorCode::kRefused, "the recovery plan has an invalid partition number");
   }
-  return check_prepared(message).map([&] {
+  return check_prepared(message).transform([&] {
     prepared_.reset();
     deps_.completion.begin(message.recovery, *plan);
   });

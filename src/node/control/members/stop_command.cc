@@ -106,7 +106,7 @@ class StopCommand::SurveyRequest final : public PeerRequest {
 
   Result<void> start(Session& session, const Command&) override {
     if (!cluster_.metadata.is_formed()) {
-      return tl::unexpected(cluster_.health.not_formed());
+      return std::unexpected(cluster_.health.not_formed());
     }
     const auto& membership = cluster_.membership;
     for (const auto node : question_.nodes) {

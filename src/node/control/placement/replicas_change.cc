@@ -25,7 +25,7 @@ Result<RequestPtr> ReplicasChange::make(const ClusterModule& cluster,
 
 Result<void> ReplicasChange::start(Session& session, const Command&) {
   if (!deps_.metadata.is_formed()) {
-    return tl::unexpected(deps_.health.not_formed());
+    return std::unexpected(deps_.health.not_formed());
   }
   const auto& known = deps_.metadata.keyspaces();
   const auto* keyspace = known.find(ByteView(keyspace_));
@@ -38,7 +38,7 @@ Result<void> ReplicasChange::start(Session& session, const Command&) {
       keyspace->placement.wanted_n == replicas_ ? "" : zone_warning(table.members, replicas_);
   return check_supported(*keyspace)
       .and_then([&] { return set_replicas(table, keyspace->id, replicas_, observer_.view()); })
-      .map([&] {
+      .transform([&] {
         const TableUpdate update(known, table);
         propose(session, update.command(), table.version);
       });

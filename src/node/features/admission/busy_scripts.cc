@@ -41,7 +41,7 @@ Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) 
   if (is_exec) {
     return fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}", to_string(busy));
   }
-  return tl::unexpected(busy);
+  return std::unexpected(busy);
 }
 
 }  // namespace kvorum::node

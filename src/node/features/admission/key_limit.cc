@@ -157,7 +157,7 @@ Result<void> KeyLimit::admit(const Keyspace& keyspace, const Command& write,
   }
   return added <= freed || full.reserve_used < claim().percent
              ? Result<void>()
-             : tl::unexpected(refusal(keyspace, full.node));
+             : std::unexpected(refusal(keyspace, full.node));
 }
 
 RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,

@@ -146,7 +146,7 @@ void OnceRoom::expect_reply(const Command& once, Request& request) {
   write.check_when_unlocked([this, &write](const Command& command) -> Result<void> {
     const auto* const keyspace = metadata_.keyspace_of(write.target().id());
     if (const auto room = keyspace != nullptr ? admit(*keyspace, command) : Result<void>(); !room) {
-      return tl::unexpected(unknown_outcome(room.error()));
+      return std::unexpected(unknown_outcome(room.error()));
     }
     count_reply(command, write.target(), write);
     return {};

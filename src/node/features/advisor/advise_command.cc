@@ -194,7 +194,7 @@ Result<RequestPtr> AdviseCommand::make_request(Args args) const {
   constexpr SubcommandForm kForms[] = {{"RESET", 2, 2}};
   const bool resets = args.size() > 1;
   if (const auto form = resets ? check_subcommand(args, kForms) : ByteView(); !form) {
-    return tl::unexpected(form.error());
+    return std::unexpected(form.error());
   }
   return std::make_unique<AdviseRequest>(deps_, resets);
 }

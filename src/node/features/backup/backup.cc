@@ -51,27 +51,27 @@ Result<std::optional<Bytes>> Backup::make_piece() {
       return std::nullopt;
     }
     if (const auto begun = outcome->and_then([this] { return begin_file(); }); !begun) {
-      return tl::unexpected(begun.error());
+      return std::unexpected(begun.error());
     }
     phase_ = Phase::kProbing;
   }
   if (phase_ == Phase::kProbing) {
     if (const auto probed = probe(); !probed) {
-      return tl::unexpected(probed.error());
+      return std::unexpected(probed.error());
     }
     if (phase_ == Phase::kProbing) {
       return std::nullopt;
     }
   }
   if (!exported_) {
-    return tl::unexpected(exported_.error());
+    return std::unexpected(exported_.error());
   }
   if (piece_.empty() && phase_ == Phase::kOrdered) {
     format_ == Format::kRdb ? read_ordered_as_rdb() : read_ordered();
   }
   if (piece_.empty() && phase_ == Phase::kLeaderless) {
     if (const auto read = read_leaderless(); !read) {
-      return tl::unexpected(read.error());
+      return std::unexpected(read.error());
     }
   }
   if (piece_.empty() && phase_ != Phase::kEnded) {
@@ -93,7 +93,7 @@ Result<void> Backup::begin_file() {
   if (format_ == Format::kRdb) {
     return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured(),
                            deps_.cluster.version.allows(kExportOmissionsSince))
-        .map([&](RdbLayout plan) {
+        .transform([&](RdbLayout plan) {
           rdb_ = std::move(plan);
           piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
         });
@@ -125,11 +125,12 @@ Result<void> Backup::probe() {
       return whole;
     }
     if (!leaderless_->is_done()) {
-      return leaderless_->next_page().map([this](const std::optional<LeaderlessCopy::Page>& page) {
-        if (page) {
-          deps_.runtime.yield(conn_);
-        }
-      });
+      return leaderless_->next_page().transform(
+          [this](const std::optional<LeaderlessCopy::Page>& page) {
+            if (page) {
+              deps_.runtime.yield(conn_);
+            }
+          });
     }
   }
   auto rest = cut_.keyspaces();
@@ -275,7 +276,7 @@ void Backup::read(PartitionId id, CapturedPartition& captured) {
   }
   auto piece = streams_.at(captured.source).next();
   if (!piece) {
-    exported_ = tl::unexpected(piece.error());
+    exported_ = std::unexpected(piece.error());
     deps_.runtime.wake(conn_);
   } else if (auto& arrived = *piece) {
     add_records(id, std::move(*arrived));

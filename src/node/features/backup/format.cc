@@ -153,7 +153,7 @@ Result<bool> BackupDecoder::read_signature() {
 Result<std::optional<BackupFrame>> BackupDecoder::next() {
   if (dropped_ + at_ == 0) {
     if (const auto read = read_signature(); !read || !*read) {
-      return read.map([](bool) { return std::optional<BackupFrame>(); });
+      return read.transform([](bool) { return std::optional<BackupFrame>(); });
     }
   }
   const auto rest = ByteView(buffer_).substr(at_);
@@ -179,7 +179,7 @@ Result<std::optional<BackupFrame>> BackupDecoder::next() {
   checksum_ = sum;
   at_ += frame.size() + sizeof sum;
   ++frames_;
-  return read_frame(type, payload).map([this](BackupFrame read) {
+  return read_frame(type, payload).transform([this](BackupFrame read) {
     ended_ = std::holds_alternative<BackupEnd>(read);
     return std::optional(std::move(read));
   });

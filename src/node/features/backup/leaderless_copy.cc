@@ -95,7 +95,7 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
     return std::nullopt;
   }
   keepalive_at_.reset();
-  return merge(*keyspace, asked.range).map([](Page page) {
+  return merge(*keyspace, asked.range).transform([](Page page) {
     return std::optional(std::move(page));
   });
 }
@@ -291,7 +291,7 @@ Result<LeaderlessCopy::Page> LeaderlessCopy::merge(const Keyspace& keyspace,
     without_quorum_.insert(keyspace.name);
   }
   return merge_pages(pages, keyspace.conflict, deps_.cluster.clock.now().wall)
-      .map([&](MergedPage merged) {
+      .transform([&](MergedPage merged) {
         plan_.on_page(range, merged.next_hash, longest);
         if (merged.keys > 0) {
           with_keys_.insert(keyspace.name);

@@ -145,7 +145,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(const PageRequest& request, 
   const auto partition = request.partition;
   const auto& core = leaderless_.core();
   if (const auto sure = fencing_.check_doubt(); !sure) {
-    return tl::unexpected(sure.error());
+    return std::unexpected(sure.error());
   }
   if (!core.has_data(partition)) {
     return fail(ErrorCode::kNoQuorum, "it has no replica of partition {}", partition.value());

@@ -85,7 +85,8 @@ void BackupSource::on_cursor(CursorDone done) {
     done.exported =
         fail(ErrorCode::kTooLong, "a key is larger than {} bytes", Answer::kMaxRecordBytes);
   }
-  stream_->on_read(done.exported.map([&piece] { return encode_message(piece); }), piece.is_last);
+  stream_->on_read(done.exported.transform([&piece] { return encode_message(piece); }),
+                   piece.is_last);
 }
 
 bool BackupSource::drain(Output& out) {

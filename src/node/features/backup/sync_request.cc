@@ -28,7 +28,7 @@ bool SyncRequest::ready(Session& session) {
       return false;
     }
     if (!next || (*next)->empty()) {
-      outcome_ = next.map([](const auto&) {});
+      outcome_ = next.transform([](const auto&) {});
       return true;
     }
     piece_ = std::move(**next);

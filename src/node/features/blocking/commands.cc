@@ -100,7 +100,7 @@ Result<std::unique_ptr<BlockingCommand>> parse_blocking_command(const Command& c
   if (cmd::spec_of(command).group == cmd::Group::kStream) {
     return parse_stream_command(command);
   }
-  return kv::parse_blocking_pop(command).map(
+  return kv::parse_blocking_pop(command).transform(
       [&](const kv::BlockingPop& pop) -> std::unique_ptr<BlockingCommand> {
         return std::make_unique<PopCommand>(command, pop);
       });

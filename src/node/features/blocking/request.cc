@@ -73,7 +73,7 @@ Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms, P
                                          const Command& command) {
   auto parsed = parse_blocking_command(command);
   if (!parsed) {
-    return tl::unexpected(std::move(parsed.error()));
+    return std::unexpected(std::move(parsed.error()));
   }
   if (*parsed == nullptr) {
     return nullptr;
@@ -88,7 +88,7 @@ Result<RequestPtr> BlockingRequest::refuse(const Deps& deps, const Session& sess
                                            const Error& error) {
   const auto parsed = parse_blocking_command(command);
   if (!parsed || *parsed == nullptr || !closes_connection(session, error.code)) {
-    return tl::unexpected(parsed ? error : parsed.error());
+    return std::unexpected(parsed ? error : parsed.error());
   }
   return std::make_unique<Disconnection>(deps.sessions, terms);
 }
@@ -166,7 +166,7 @@ Result<void> BlockingRequest::start(Session& session, const Command&) {
   }
   waiting_bytes_ = bytes_while_waiting(command_->command());
   if (!session.account->has_room(waiting_bytes_)) {
-    return tl::unexpected(deps_.sessions.memory().refuse());
+    return std::unexpected(deps_.sessions.memory().refuse());
   }
   session.has_popped = false;
   waiter_ = &deps_.waiters.start(

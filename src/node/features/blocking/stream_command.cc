@@ -158,7 +158,7 @@ class GroupReadCommand final : public BlockingCommand {
 }  // namespace
 
 Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& command) {
-  return kv::parse_stream_read(command).map(
+  return kv::parse_stream_read(command).transform(
       [&](const kv::StreamRead& read) -> std::unique_ptr<BlockingCommand> {
         if (read.block_ms && !read.group) {
           auto confirmed = command;  // it runs only after a ReadIndex round

@@ -143,7 +143,9 @@ Result<std::vector<PartitionId>> ClusterPort::own_partitions(const Session& sess
     slots_.update_history();
     auto covered = slot_view_of(session).partitions_for(command);
     if (const auto slot = queried_slot(command); slot && covered && covered->empty()) {
-      return check_owner(session, *slot).map([&] { return std::vector{main.partition_of(*slot)}; });
+      return check_owner(session, *slot).transform([&] {
+        return std::vector{main.partition_of(*slot)};
+      });
     }
     return covered;
   }

@@ -56,7 +56,7 @@ Result<std::vector<PartitionId>> SlotMap::owned() const {
     if (const auto node = owner(id); node == runtime_.self()) {
       ids.push_back(id);
     } else if (!node) {
-      return tl::unexpected(no_owner());
+      return std::unexpected(no_owner());
     }
   }
   return ids;

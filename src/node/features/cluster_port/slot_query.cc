@@ -12,7 +12,7 @@ Result<Command> parse_slot_query(Args args) {
   constexpr SubcommandForm kQueryForms[] = {{"COUNTKEYSINSLOT", 3, 3}, {"GETKEYSINSLOT", 4, 4}};
   const auto name = check_subcommand(args, kQueryForms);
   if (!name) {
-    return tl::unexpected(name.error());
+    return std::unexpected(name.error());
   }
   const bool lists = *name == "GETKEYSINSLOT";
   const auto number = kv::parse_integer(args[2]);

@@ -336,7 +336,7 @@ Result<bool> MemoryLimit::admit(const Session& lane, const Command& command, Ins
                     is_numbered, arrived, claim};
   const auto decision = decide(lane, write);
   if (decision == Decision::kRefuse) {
-    return tl::unexpected(refusal(lane.keyspace, write));
+    return std::unexpected(refusal(lane.keyspace, write));
   }
   if (decision == Decision::kAwaitSize && !has_writes_in_progress(lane)) {
     find(lane.keyspace)->confirmation().request(lane.id);
@@ -356,7 +356,7 @@ Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec&
     return nullptr;
   }
   if (decision == Decision::kRefuse) {
-    return tl::unexpected(refusal(session.keyspace, write));
+    return std::unexpected(refusal(session.keyspace, write));
   }
   const auto& pool = find(session.keyspace);
   // The copy of `pool` keeps the gate alive if the limit is removed meanwhile.

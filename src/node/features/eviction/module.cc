@@ -25,7 +25,8 @@ EvictionModule::EvictionModule(const Deps& deps)
                             usage.feed_limit * kMaxmemoryPerFeedByte};
   });
   const auto normalize_size = [](ByteView text) {
-    return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
+    return parse_memory_value(text).transform(
+        [](std::uint64_t bytes) { return std::to_string(bytes); });
   };
   deps.cluster.settings.define(
       {"maxmemory", Settings::Scope::kCluster, "0", normalize_size, [this](ByteView text) {
@@ -33,7 +34,8 @@ EvictionModule::EvictionModule(const Deps& deps)
                    limit.shared().policy());
        }});
   const auto normalize_policy = [](ByteView text) {
-    return parse_eviction_policy(text).map([](const auto& policy) { return Bytes(policy.name); });
+    return parse_eviction_policy(text).transform(
+        [](const auto& policy) { return Bytes(policy.name); });
   };
   deps.cluster.settings.define(
       {"maxmemory-policy", Settings::Scope::kCluster, Bytes(EvictionPolicy().name),

@@ -152,7 +152,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     held_since_ = since;
     return false;
   } else {
-    request = tl::unexpected(all_.admission_->held_too_long(session_, command));
+    request = std::unexpected(all_.admission_->held_too_long(session_, command));
   }
   ++open_calls_;
   deps.runtime.pacer().on_request();

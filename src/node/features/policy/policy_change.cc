@@ -57,7 +57,7 @@ Result<void> check_remaining_nodes(const Keyspace& keyspace, const MemberList& l
 
 Result<void> PolicyChange::start(Session& session, const Command&) {
   if (!deps_.metadata.is_formed()) {
-    return tl::unexpected(deps_.health.not_formed());
+    return std::unexpected(deps_.health.not_formed());
   }
   const auto args = unpack(arguments_);
   const auto& current = deps_.metadata.keyspaces();
@@ -73,7 +73,7 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
                                 : action_ == Action::kSet ? set_prefix(keyspace, args[1], args[2])
                                                           : delete_prefix(keyspace, args[1]);
   if (!needs_transition) {
-    return tl::unexpected(needs_transition.error());
+    return std::unexpected(needs_transition.error());
   }
   if (count_prefixes(table) > PrefixPolicies::kMaxPerCluster) {
     return fail(ErrorCode::kGeneric, "the cluster has reached the limit of {} prefix policies",
@@ -96,7 +96,7 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
 Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
   auto before = keyspace;
   if (auto altered = alter_keyspace(keyspace, options); !altered) {
-    return tl::unexpected(std::move(altered.error()));
+    return std::unexpected(std::move(altered.error()));
   }
   if (const auto limit = keyspace.maxmemory.value_or(0); limit != 0 && limit != before.maxmemory) {
     if (const auto least = keyspaces_.usage_of(before).least_maxmemory; limit < least) {
@@ -109,20 +109,20 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
   if (keyspace.leader_zones != before.leader_zones) {
     const auto& list = deps_.metadata.keyspaces().members;
     if (auto valid = check_leader_zones(keyspace, list); !valid) {
-      return tl::unexpected(std::move(valid.error()));
+      return std::unexpected(std::move(valid.error()));
     }
     request_home_replicas(keyspace, list);
   }
   before.local_conditions = keyspace.local_conditions;  // it needs no transition
   const auto met = provided(keyspace, std::nullopt);
   if (!met) {
-    return tl::unexpected(met.error());
+    return std::unexpected(met.error());
   }
   if (keyspace.leaderless()) {
     const auto level = keyspace.level.value_or(Level{});
     return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
                                  std::max({keyspace.w, keyspace.r, level.w, level.r}))
-        .map([&] { return keyspace != before; });
+        .transform([&] { return keyspace != before; });
   }
   const auto earlier = provided(before, std::nullopt);
   return !earlier || !covers(*earlier, *met);
@@ -143,14 +143,14 @@ Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
   }
   const auto level = parse_level(level_name);
   if (const auto met = level ? provided(keyspace, *level) : level; !met) {
-    return tl::unexpected(met.error());
+    return std::unexpected(met.error());
   }
   const auto before = keyspace;
   keyspace.prefixes.erase(written);  // earlier releases may have stored it with the *
   keyspace.prefixes.set(prefix, *level);
   return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
                                std::max(level->w, level->r))
-      .map([&] {
+      .transform([&] {
         return may_strengthen(before, keyspace, prefix) ||
                may_strengthen(before, keyspace, written);
       });
@@ -183,7 +183,7 @@ std::vector<Result<Level>> PolicyChange::levels_under(const Keyspace& keyspace,
     if (level && keyspace.leaderless() && names_one_count(*level)) {
       const LevelSources sources{.user = users_level ? &*users_level : nullptr};
       return provided_with_inherited_count(keyspace, *level, sources, write)
-          .map([](const InheritedLevel& inherited) { return inherited.met; });
+          .transform([](const InheritedLevel& inherited) { return inherited.met; });
     }
     return provided(keyspace, level);
   };

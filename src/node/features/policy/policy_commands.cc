@@ -44,7 +44,7 @@ void PolicyCommands::wake_waiting() const {
 }
 
 Result<RequestPtr> PolicyCommands::make_request(Args args) const {
-  return check_subcommand(args, kPolicyForms).map([&](ByteView name) -> RequestPtr {
+  return check_subcommand(args, kPolicyForms).transform([&](ByteView name) -> RequestPtr {
     using Action = PolicyChange::Action;
     return name == "LIST" ? nullptr
                           : make_change(name == "SET" ? Action::kSet : Action::kDelete, args);

@@ -177,7 +177,7 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
 Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed, Args args,
                                           bool wrapped) {
   if (auto allowed = check_subscribed_mode(session, parsed, args); !allowed) {
-    return tl::unexpected(std::move(allowed.error()));
+    return std::unexpected(std::move(allowed.error()));
   }
   if (parsed.handler != Handler::kClient && parsed.handler != Handler::kMulti) {
     auto& mode = session.pubsub.tracking;

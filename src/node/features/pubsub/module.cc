@@ -43,7 +43,9 @@ PubSubModule::PubSubModule(const Deps& deps)
   }
   deps.cluster.settings.define(
       {"notify-keyspace-events", Settings::Scope::kCluster, "",
-       [](ByteView text) { return kv::parse_event_classes(text).map(kv::event_classes_text); },
+       [](ByteView text) {
+         return kv::parse_event_classes(text).transform(kv::event_classes_text);
+       },
        [this](ByteView text) { logged.configure(kv::parse_event_classes(text).value_or(0)); }});
 }
 

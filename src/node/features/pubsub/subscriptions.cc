@@ -99,7 +99,7 @@ Result<void> Subscriptions::check_room(const Session& session, TopicKind kind,
     bytes += subscription_bytes(name) + (is_new ? Table::entry_bytes(kind, name) : 0);
     if (!(used + bytes <= memory.limit() / 2 && session.account->fits(bytes)) &&
         !session.account->is_small(bytes)) {
-      return tl::unexpected(memory.refuse());
+      return std::unexpected(memory.refuse());
     }
   }
   return {};

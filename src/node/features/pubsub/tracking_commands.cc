@@ -82,7 +82,7 @@ Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
     return std::make_unique<TransactionPart>(sessions_, "OK");
   };
   if (subcommand == "tracking" && args.size() >= 3) {
-    return configure(session, args.subspan(2)).map([&]() -> RequestPtr {
+    return configure(session, args.subspan(2)).transform([&]() -> RequestPtr {
       if (session.pubsub.tracking.gate != nullptr && !remote_.await_relays(session.id)) {
         return std::make_unique<TrackingStart>(sessions_, tracking_, remote_);
       }
@@ -91,7 +91,7 @@ Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
     });
   }
   if (subcommand == "caching" && args.size() == 3) {
-    return set_caching(session.pubsub.tracking, args[2]).map(ok);
+    return set_caching(session.pubsub.tracking, args[2]).transform(ok);
   }
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
@@ -177,7 +177,7 @@ Result<void> TrackingCommands::check_prefixes(const Session& session,
 Result<void> TrackingCommands::configure(Session& session, Args args) {
   auto settings = parse_options(args.subspan(1));
   if (!settings) {
-    return tl::unexpected(std::move(settings.error()));
+    return std::unexpected(std::move(settings.error()));
   }
   if (same_word(args[0], "OFF")) {
     tracking_.disable(session);
@@ -201,11 +201,11 @@ Result<void> TrackingCommands::configure(Session& session, Args args) {
       .and_then([&] { return check_keyspace(session); })
       .and_then([&]() -> Result<void> {
         if (!session.account->has_room(Tracking::prefix_bytes(prefixes))) {
-          return tl::unexpected(sessions_.memory().refuse());
+          return std::unexpected(sessions_.memory().refuse());
         }
         return {};
       })
-      .map([&] {
+      .transform([&] {
         if (mode.broadcast && prefixes.empty()) {
           prefixes.emplace_back();
         }

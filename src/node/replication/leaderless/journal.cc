@@ -31,12 +31,12 @@ Result<void> visit_log(const store::Store& store, PartitionId partition,
                        const std::function<bool(const Entry& entry)>& visit) {
   const auto extent = store.log(partition);
   if (!extent) {
-    return tl::unexpected(extent.error());
+    return std::unexpected(extent.error());
   }
   for (auto from = extent->first(); from <= extent->last;) {
     const auto entries = store.read_log(partition, from, extent->last, kReadBytes);
     if (!entries) {
-      return tl::unexpected(entries.error());
+      return std::unexpected(entries.error());
     }
     for (const auto& entry : *entries) {
       if (!visit(entry)) {
@@ -98,7 +98,7 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
   const auto extent = store.log(partition);
   const auto stored = read_table_digest(store, partition);
   if (!extent || !stored) {
-    return tl::unexpected(extent ? stored.error() : extent.error());
+    return std::unexpected(extent ? stored.error() : extent.error());
   }
   Log& log = logs_[partition];
   grown_.insert(partition);
@@ -138,7 +138,7 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
   if (log.has_data && !is_checked) {
     needs_digest_.insert(partition);
   }
-  return loaded && !matches ? tl::unexpected(digest_mismatch(partition)) : loaded;
+  return loaded && !matches ? std::unexpected(digest_mismatch(partition)) : loaded;
 }
 
 bool Journal::has_data(PartitionId partition) const {

@@ -104,7 +104,7 @@ Result<std::unique_ptr<KeyBlocks>> KeyBlocks::of(const Command& command, ScriptC
   } else {
     builder.add(command);
   }
-  return builder.finish(command).map([&made] { return std::move(made); });
+  return builder.finish(command).transform([&made] { return std::move(made); });
 }
 
 void KeyBlocks::reply(std::span<const dynamo::Result> results, ReplyWriter& reply) const {

@@ -60,17 +60,17 @@ void Leaderless::create_core(ClientId life, bool starts_over, Now now) {
 Result<void> Leaderless::open(const store::Store& store, Now now) {
   const ClientId life(record_.self.incarnation.value());
   if (const auto read = record_.read(store, options_.boot); !read) {
-    return tl::unexpected(read.error());
+    return std::unexpected(read.error());
   }
   auto table = read_keyspaces(store);
   if (!table) {
-    return tl::unexpected(table.error());
+    return std::unexpected(table.error());
   }
   record_.first_life = record_.first_life || table->version == 0;  // no earlier one had a partition
   create_core(life, false, now);
   const auto frontiers = read_frontiers(store);
   if (!frontiers) {
-    return tl::unexpected(frontiers.error());
+    return std::unexpected(frontiers.error());
   }
   for (const auto& stored : *frontiers) {
     core_->load_frontier(stored);
@@ -109,7 +109,7 @@ Result<void> Leaderless::load_rows(const store::Store& store, const Keyspace& ke
     }
     auto cut = read_cut(store, id);
     if (!cut) {
-      return tl::unexpected(cut.error());
+      return std::unexpected(cut.error());
     }
     if (!*cut) {
       continue;

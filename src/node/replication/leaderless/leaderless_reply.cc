@@ -50,7 +50,7 @@ void reply_row(const Command& command, const dynamo::Row* row, WallMs now, Clock
   }
 }
 
-tl::unexpected<Error> refuse_unserved(const Command& command) {
+std::unexpected<Error> refuse_unserved(const Command& command) {
   return fail(ErrorCode::kRefused,
               "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
               "ordered one{} (KV.KEYSPACE LIST VERBOSE shows them)",

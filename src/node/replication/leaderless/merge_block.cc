@@ -57,7 +57,7 @@ Result<void> MergeBlock::run_transaction(const Command& transaction, Bytes& repl
     put_bytes(reply, one);
     longest = std::max(longest, one.size());
     if (reply.size() - longest > limit || reply.size() > max_bytes) {
-      done = tl::unexpected(kv::over_memory_limit(limit));
+      done = std::unexpected(kv::over_memory_limit(limit));
     }
     return done.has_value();
   });
@@ -100,7 +100,7 @@ Result<void> MergeBlock::check_key_limit(std::size_t first_edit) const {
   auto refusal = key_refusal ? key_refusal(call_.partition) : std::nullopt;
   if (refusal && std::ranges::any_of(std::span(edits_).subspan(first_edit),
                                      [](const auto& edit) { return !edit.steps.empty(); })) {
-    return tl::unexpected(std::move(*refusal));
+    return std::unexpected(std::move(*refusal));
   }
   return {};
 }

@@ -91,7 +91,7 @@ ByteView unmerged_part(const Command& command, Merge merge) {
   }
 }
 
-tl::unexpected<Error> needs_agreement(ByteView what, ByteView alternative = {}) {
+std::unexpected<Error> needs_agreement(ByteView what, ByteView alternative = {}) {
   return fail(ErrorCode::kRefused,
               "{} needs agreement among the replicas, and this keyspace is leaderless: SELECT an "
               "ordered one (KV.KEYSPACE LIST VERBOSE shows them){}",
@@ -110,7 +110,7 @@ Result<MergeFeatures> check_transaction(const Command& transaction, MergeFeature
   Result<MergeFeatures> needed = MergeFeatures::kBlocks;
   each_command(transaction, [&](const Command& command) {
     needed = needed.and_then([&](MergeFeatures so_far) {
-      return check_nested_merge(command, offered).map([so_far](MergeFeatures its) {
+      return check_nested_merge(command, offered).transform([so_far](MergeFeatures its) {
         return std::max(so_far, its);
       });
     });
@@ -180,7 +180,7 @@ Result<MergeFeatures> check_merge(const Command& command, MergeFeatures offered)
   if (!part.empty()) {
     return needs_agreement(part);
   }
-  return check_leaderless(command).map([] { return MergeFeatures::kBasic; });
+  return check_leaderless(command).transform([] { return MergeFeatures::kBasic; });
 }
 
 Result<MergeFeatures> check_nested_merge(const Command& command, MergeFeatures offered) {

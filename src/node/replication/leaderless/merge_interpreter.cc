@@ -26,7 +26,7 @@ std::size_t key_position(const Command& command) {
 
 bool is_block(const Command& command) { return is_transaction(command.op) || is_script(command); }
 
-tl::unexpected<Error> unsupported_command() {
+std::unexpected<Error> unsupported_command() {
   return fail(ErrorCode::kRefused, "the replica does not support that command");
 }
 

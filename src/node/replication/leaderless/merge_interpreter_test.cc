@@ -59,7 +59,7 @@ struct Key {
       record.write(edits, {{self, counter}, HybridTime{HybridTime::at(now).packed + counter}}, now,
                    nullptr);
     }
-    return done.map([&] { return reply; });
+    return done.transform([&] { return reply; });
   }
   Result<Bytes> recorded(const Words& given) {
     const auto command = command_of(given);

@@ -52,7 +52,7 @@ Result<void> MergeScript::run(ByteView sources, Bytes& out) {
   if (outcome.exceeded_memory) {
     outcome.error += raise_advice(kv::script_memory_setting(options_));
   }
-  return tl::unexpected(
+  return std::unexpected(
       interruption_.value_or(Error{ErrorCode::kScript, std::move(outcome.error)}));
 }
 
@@ -76,7 +76,7 @@ Result<void> MergeScript::check_served(const Command& command, ByteView name) co
                 "a script in a leaderless keyspace cannot call {}; nothing was done", upper(name));
   }
   if (const auto served = check_nested_merge(command, MergeFeatures::kLocalConditions); !served) {
-    return tl::unexpected(served.error());
+    return std::unexpected(served.error());
   }
   bool has_other_key = false;
   each_key(command,

@@ -105,7 +105,7 @@ std::optional<std::int64_t> incremented(const MergeCall& call, std::int64_t delt
   return fits ? std::optional(total) : std::nullopt;
 }
 
-tl::unexpected<Error> too_many_record_bytes() {
+std::unexpected<Error> too_many_record_bytes() {
   return fail(ErrorCode::kTooLong,
               "with conflict=merge, a key may hold at most {} bytes; nothing was done",
               MergeInterpreter::kMaxBytes);
@@ -228,7 +228,7 @@ Result<void> MergeInterpreter::run_write(const Call& call, Bytes& reply) {
   kv::write(command_, {load(call), value_limit_of(command_, options_.max_value_bytes), call.now,
                        version_, recorder, key, scripts_});
   if (kv::is_recorded_error(reply)) {
-    return tl::unexpected(kv::recorded_error(reply));
+    return std::unexpected(kv::recorded_error(reply));
   }
   return {};
 }
@@ -265,7 +265,7 @@ Result<void> MergeInterpreter::remove_range(const Call& call, dynamo::Edit& edit
   ReplyRemovals removals(edit);
   run_read(call, removals);
   if (removals.failure) {
-    return tl::unexpected(std::move(*removals.failure));
+    return std::unexpected(std::move(*removals.failure));
   }
   edit.type = dynamo::ValueType::kSortedSet;
   kv::ReplyRecorder(reply).integer(std::ssize(edit.steps));

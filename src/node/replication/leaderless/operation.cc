@@ -175,7 +175,7 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   if (terms_.has_blocks) {
     auto blocks = KeyBlocks::of(command, deps_.scripts, now.wall);
     if (!blocks) {
-      return tl::unexpected(std::move(blocks.error()));
+      return std::unexpected(std::move(blocks.error()));
     }
     blocks_ = std::move(*blocks);
     if (is_local()) {
@@ -240,7 +240,7 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
     const auto inherit = [&] {
       const auto sources = level_sources(session, policy, *level);
       return provided_with_inherited_count(keyspace, *level, sources, true)
-          .map([](const InheritedLevel& inherited) { return inherited.met; });
+          .transform([](const InheritedLevel& inherited) { return inherited.met; });
     };
     const auto met = level == nullptr          ? provided_by_default(keyspace)
                      : names_one_count(*level) ? inherit()

@@ -15,7 +15,7 @@ constexpr ByteView kLeaderlessRecord = "leaderless";
 Result<void> ReplicaRecord::read(const store::Store& store, std::uint64_t boot) {
   const auto record = store.record(kLeaderlessRecord);
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   first_life = !*record;
   if (first_life) {

@@ -38,7 +38,7 @@ store::Operation put_keyspaces(const KeyspaceTable& table) {
 Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, PartitionId partition) {
   const auto record = store.record(cut_name(partition));
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   if (!*record) {
     return std::nullopt;
@@ -83,7 +83,7 @@ Result<std::optional<TableDigest>> read_table_digest(const store::Store& store,
                                                      PartitionId partition) {
   const auto record = store.record(table_digest_name(partition));
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   if (!*record || (*record)->empty()) {
     return std::nullopt;
@@ -112,7 +112,7 @@ Result<std::vector<dynamo::StoredFrontier>> read_frontiers(const store::Store& s
   for (std::uint64_t slot = 0; slot < dynamo::kFrontiers; ++slot) {
     const auto record = store.record(frontier_name(slot));
     if (!record) {
-      return tl::unexpected(record.error());
+      return std::unexpected(record.error());
     }
     if (!*record) {
       continue;

@@ -18,7 +18,7 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
   state.machine = std::make_unique<kv::Machine>(state.id, options);
   auto record_bytes = store.partition_record(state.id);
   if (!record_bytes) {
-    return tl::unexpected(record_bytes.error());
+    return std::unexpected(record_bytes.error());
   }
   if (*record_bytes) {
     const auto record = kv::Machine::decode(**record_bytes);
@@ -51,7 +51,7 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
                   state.id.value());
     }
     if (!state.machine->has_digest_of(*record) && !KVORUM_MUTANT(kUncheckedLoad)) {
-      return tl::unexpected(digest_mismatch(state.id));
+      return std::unexpected(digest_mismatch(state.id));
     }
   } else {
     state.first_record = kv::Machine::encode(
@@ -67,7 +67,7 @@ Result<void> load_log(const store::Store& store, PartitionId id, raft::Restored&
   const auto hard = store.hard_state(id);
   const auto extent = store.log(id);
   if (!hard || !extent) {
-    return tl::unexpected(hard ? extent.error() : hard.error());
+    return std::unexpected(hard ? extent.error() : hard.error());
   }
   restored.hard = *hard;
   restored.base.index = extent->base;
@@ -81,13 +81,13 @@ Result<void> load_log(const store::Store& store, PartitionId id, raft::Restored&
   }
   const auto before = store.term_at(id, restored.applied);
   if (!before) {
-    return tl::unexpected(before.error());
+    return std::unexpected(before.error());
   }
   restored.before_entries = *before;
   for (auto from = restored.applied.next(); from <= extent->last;) {
     auto entries = store.read_log(id, from, extent->last, kRestoreBytes);
     if (!entries) {
-      return tl::unexpected(entries.error());
+      return std::unexpected(entries.error());
     }
     if (entries->empty()) {
       return fail(ErrorCode::kCorrupt, "partition {}: log entry {} is missing", id.value(),

@@ -44,7 +44,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
 Result<void> PartitionLifecycle::open_stored(const store::Store& store) {
   const auto stored = tombstones_.open(store).and_then([&] { return store.partitions(); });
   if (!stored) {
-    return tl::unexpected(stored.error());
+    return std::unexpected(stored.error());
   }
   for (const auto id : *stored) {
     if (deps_.metadata.is_dropped(id)) {

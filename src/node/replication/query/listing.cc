@@ -139,7 +139,7 @@ Result<void> Listing::advance(Session& session) {
   const auto& reads = requests.request(read_id_);
   Result<void> result;
   if (scans_.keyspaces.of(session) == nullptr) {
-    result = tl::unexpected(scans_.keyspaces.missing());
+    result = std::unexpected(scans_.keyspaces.missing());
   } else if (stage_ == Stage::kFindQuorum) {
     result = take_quorum(session, reads).and_then([&] { return begin_scan(session); });
   } else {
@@ -203,7 +203,7 @@ Result<void> Listing::take_quorum(const Session& session, const CoreRequests::Pr
   const auto command = decoded(scan_);
   const std::size_t needed = range_ != nullptr ? probes.results.size() : 1;
   if (const auto failed = failure_of(command, {probes.results.data(), needed})) {
-    return tl::unexpected(*failed);
+    return std::unexpected(*failed);
   }
   if (range_ != nullptr) {
     auto probe = probes.results.begin();
@@ -370,7 +370,7 @@ void Listing::limit_keys() {
 Result<void> Listing::remove_deleted(const Session& session, const CoreRequests::Progress& reads) {
   const auto scan = decoded(scan_);
   if (const auto failed = failure_of(scan, {reads.results.data(), reads.results.size()})) {
-    return tl::unexpected(*failed);
+    return std::unexpected(*failed);
   }
   const auto& keyspace = *scans_.keyspaces.of(session);
   const bool merges = keyspace.conflict == Conflict::kMerge;
@@ -398,13 +398,13 @@ Result<void> Listing::end_step() {
   keys_.clear();
   key_bytes_ = 0;
   if (scans_.memory.is_too_long(walk_->bytes())) {
-    return tl::unexpected(MemoryBudget::too_long());
+    return std::unexpected(MemoryBudget::too_long());
   }
   if (walk_->done()) {
     return {};
   }
   if (is_overdue_) {
-    return tl::unexpected(too_many_rows());
+    return std::unexpected(too_many_rows());
   }
   scan_.clear();
   encode(walk_->next(), scan_);

@@ -37,7 +37,7 @@ Result<void> LocalReader::check_size(PartitionId id, const Command& search) cons
   const auto* partition = partitions_.find(id);
   const auto limit = runtime_.options().kv.command_memory_bytes;
   if (partition != nullptr && partition->machine().exceeds(search, limit)) {
-    return tl::unexpected(kv::over_memory_limit(limit));
+    return std::unexpected(kv::over_memory_limit(limit));
   }
   return {};
 }

@@ -57,7 +57,7 @@ void QueryServer::on_query(const Query& query) {
   }
   auto reply = evaluate(query);
   if (!reply) {
-    send_answer(query, tl::unexpected(reply.error()));
+    send_answer(query, std::unexpected(reply.error()));
   } else if (*reply) {
     send_answer(query, std::move(**reply));
   }
@@ -81,14 +81,14 @@ bool QueryServer::continue_range(const Query& query, RangeRead& read) {
   }
   const auto* keyspace = deps_.metadata.keyspaces().find(query.keyspace);
   const auto held = keyspace != nullptr ? deps_.reader.check_held(*keyspace, query.partitions)
-                                        : tl::unexpected(deps_.keyspaces.missing());
+                                        : std::unexpected(deps_.keyspaces.missing());
   Bytes recorded;
   kv::ReplyRecorder recorder(recorded);
   reply_page(read.page, recorder);
   if (held) {
     append_prints(deps_, *keyspace, Op::kRange, recorded);
   }
-  send_answer(query, held.map([&recorded] { return std::move(recorded); }));
+  send_answer(query, held.transform([&recorded] { return std::move(recorded); }));
   return true;
 }
 
@@ -98,15 +98,15 @@ void QueryServer::continue_scans() {
   std::erase_if(asked_walks_, [this](AskedWalk& asked) {
     const auto* keyspace = deps_.metadata.keyspaces().find(asked.query.keyspace);
     if (keyspace == nullptr) {
-      send_answer(asked.query, tl::unexpected(deps_.keyspaces.missing()));
+      send_answer(asked.query, std::unexpected(deps_.keyspaces.missing()));
     } else if (!deps_.reader.continue_scan(ConnId(), *keyspace, asked.walk)) {
       deps_.runtime.continue_at_once();
       return false;
     } else if (const auto held = deps_.reader.check_held(*keyspace, asked.query.partitions);
                !held) {
-      send_answer(asked.query, tl::unexpected(held.error()));
+      send_answer(asked.query, std::unexpected(held.error()));
     } else if (deps_.memory.is_too_long(asked.walk.bytes())) {
-      send_answer(asked.query, tl::unexpected(MemoryBudget::too_long()));
+      send_answer(asked.query, std::unexpected(MemoryBudget::too_long()));
     } else {
       Bytes recorded;
       kv::ReplyRecorder recorder(recorded);
@@ -184,7 +184,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     return fail(ErrorCode::kRefused, "the node does not support that query");
   }
   if (const auto sure = deps_.fencing.check_doubt(); !sure && walks) {
-    return tl::unexpected(sure.error());
+    return std::unexpected(sure.error());
   }
   for (const auto partition : query.partitions) {
     const bool meta = leads && partition == kMetaPartition;
@@ -207,7 +207,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     deps_.runtime.continue_at_once();
     return std::nullopt;
   }
-  return deps_.reader.check_size(query.partitions.front(), command).map([&] {
+  return deps_.reader.check_size(query.partitions.front(), command).transform([&] {
     deps_.reader.read(*keyspace, query.partitions, command, recorder);
     append_prints(deps_, *keyspace, command.op, recorded);
     return std::optional(std::move(recorded));

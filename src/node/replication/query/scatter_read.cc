@@ -125,7 +125,7 @@ bool ScatterRead::ready(Session& session) {
 Result<void> ScatterRead::check_own(const Keyspace& keyspace) const {
   auto held = deps_.reader.check_held(keyspace, local_);
   if (held && walk_ != nullptr && deps_.memory.is_too_long(walk_->bytes())) {
-    return tl::unexpected(MemoryBudget::too_long());
+    return std::unexpected(MemoryBudget::too_long());
   }
   return held;
 }

@@ -94,7 +94,7 @@ Result<Bytes> ScriptCache::compile(ByteView text) {
   if (const auto* const entry = use(id);
       (entry == nullptr || !entry->is_compiled) && replicated().resolve(id) == nullptr) {
     if (auto error = script::check(id, text); !error.empty()) {
-      return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+      return std::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
     keep(id, text);
     entries_[id].is_compiled = true;
@@ -105,7 +105,7 @@ Result<Bytes> ScriptCache::compile(ByteView text) {
 Result<void> ScriptCache::add_source(const Command& script, Bytes& sources) {
   const auto name = script.args[0];
   if (has_script_text(script)) {
-    return compile(name).map([](const Bytes&) {});
+    return compile(name).transform([](const Bytes&) {});
   }
   if (find_source(sources, script)) {
     return {};

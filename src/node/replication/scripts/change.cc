@@ -56,7 +56,7 @@ Result<void> ScriptChange::start_read_rounds(const Session& session) {
   for (const auto* placed : deps_.metadata.placed_keyspaces()) {
     for (const auto id : partitions_of(*placed)) {
       if (!scripts_.groups.leadership(id).leader) {
-        return tl::unexpected(scripts_.groups.no_leader(id));
+        return std::unexpected(scripts_.groups.no_leader(id));
       }
     }
   }
@@ -90,7 +90,7 @@ void ScriptChange::propose_addition(const Session& session, Command command) {
 Result<void> ScriptChange::submit_payload(const Session& session, ByteView payload) {
   auto texts = rdb::open_library_payload(payload, kMaxCatalogEntryBytes);
   if (!texts) {
-    return tl::unexpected(texts.error());
+    return std::unexpected(texts.error());
   }
   for (auto& text : *texts) {
     if (auto fits = check_entry_size(text.size()); !fits) {
@@ -154,7 +154,7 @@ bool ScriptChange::is_checked() {
 Result<void> ScriptChange::propose_change(const Session& session) {
   for (const auto& job : jobs_) {
     if (!*job->result) {
-      return tl::unexpected(job->result->error());
+      return std::unexpected(job->result->error());
     }
   }
   if (op_ == Op::kLoadLibrary) {

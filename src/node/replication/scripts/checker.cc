@@ -41,7 +41,7 @@ void ScriptChecker::run_jobs() {
     if (job->is_library) {
       job->result = script::read_library(job->id, job->text);
     } else if (auto error = script::check(job->id, job->text); !error.empty()) {
-      job->result = tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+      job->result = std::unexpected(Error{ErrorCode::kScript, std::move(error)});
     } else {
       job->result = script::Library();
     }

@@ -56,7 +56,7 @@ Result<void> check_no_cluster_flag(const Command& command, ScriptCache& cache,
   }
   const Error error{ErrorCode::kGeneric,
                     "Can not run script on cluster, 'no-cluster' flag is set."};
-  return tl::unexpected(is_transaction(command.op) ? discarded_because_of(error) : error);
+  return std::unexpected(is_transaction(command.op) ? discarded_because_of(error) : error);
 }
 
 }  // namespace kvorum::node

@@ -111,7 +111,7 @@ Result<void> SentinelPort::check(Session& session, Args args) {
   const bool names_keyspace = args.size() > 2 && args[2] != deps_.runtime.options().sentinel_name &&
                               !deps_.primary.describe(args[2]).is_zone();
   const ByteView lead[] = {"KV.LEAD", names_keyspace ? args[2] : kAllDatabases};
-  return deps_.authorizer.authorize(session, *parse(Args(lead).first(1), {}), lead).map([&] {
+  return deps_.authorizer.authorize(session, *parse(Args(lead).first(1), {}), lead).transform([&] {
     deps_.authorizer.audit(session, Handler::kKvLead, args);
   });
 }

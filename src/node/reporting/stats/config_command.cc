@@ -45,7 +45,7 @@ Result<ConfigCommand::Changes> ConfigCommand::parse(Args pairs) const {
     }
     auto value = normalize_setting(*setting, pairs[i + 1]);
     if (!value) {
-      return tl::unexpected(setting_error(*setting, value.error().detail));
+      return std::unexpected(setting_error(*setting, value.error().detail));
     }
     if (setting->scope == Settings::Scope::kCluster) {
       changes.cluster[Bytes(setting->name)] = std::move(*value);
@@ -62,7 +62,7 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) const {
   }
   auto changes = parse(args.subspan(2));
   if (!changes) {
-    return tl::unexpected(changes.error());
+    return std::unexpected(changes.error());
   }
   if (changes->cluster.empty()) {
     return nullptr;

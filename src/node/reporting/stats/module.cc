@@ -172,7 +172,7 @@ void StatsModule::bind(const Deps& deps) {
   handlers.on_request(
       Handler::kConfig, [this, &users = deps.auth.users](Args args) -> Result<RequestPtr> {
         if (args.size() > 1 && same_word(args[1], "SET") && !users.directory().is_known()) {
-          return tl::unexpected(users_unknown());
+          return std::unexpected(users_unknown());
         }
         return config.make_request(args);
       });

@@ -48,7 +48,7 @@ Result<void> RestoredCluster::fill_disks(const BackupFile& file) {
   }
   node::Restorer restorer(members, stores);
   const auto add = [&](const node::BackupFrame& frame) { return restorer.add(frame); };
-  return file.each_frame(add).and_then([&] { return restorer.finish(); }).map([&] {
+  return file.each_frame(add).and_then([&] { return restorer.finish(); }).transform([&] {
     cluster_.on_restored(file.table);
   });
 }

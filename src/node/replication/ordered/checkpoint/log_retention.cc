@@ -15,7 +15,7 @@ constexpr std::uint64_t kTransferLogFactor = 16;
 Result<void> LogRetention::open(const store::Store& store) {
   const auto extent = store.log(state_.id);
   if (!extent) {
-    return tl::unexpected(extent.error());
+    return std::unexpected(extent.error());
   }
   const auto applied = state_.machine->applied();
   const auto behind = [&](Index index) {
@@ -33,7 +33,7 @@ Result<void> LogRetention::open(const store::Store& store) {
     }
     const auto term = store.term_at(state_.id, last);
     if (!term) {
-      return tl::unexpected(term.error());
+      return std::unexpected(term.error());
     }
     marks_.push_back({last, *term, log_bytes_ - behind(last)});
   }

@@ -44,7 +44,7 @@ Result<void> SnapshotReceiver::add(const raft::SnapshotWrite& write) {
     return fail(ErrorCode::kCorrupt, "its partition record has another index");
   }
   return incoming_->finish(KVORUM_MUTANT(kUncheckedSnapshotInstall) ? std::nullopt : record.digest)
-      .map([this](CopiedCheckpoint copied) { complete_ = std::move(copied); });
+      .transform([this](CopiedCheckpoint copied) { complete_ = std::move(copied); });
 }
 
 void SnapshotReceiver::on_chunk(const raft::SnapshotWrite& write, store::Batch& batch) {

@@ -29,7 +29,7 @@ Integrity::Integrity(PartitionId partition, const Deps& deps)
 Result<void> Integrity::open(const store::Store& store, Instant now) {
   const auto record = store.record(quarantine_record(partition_));
   if (!record) {
-    return tl::unexpected(record.error());
+    return std::unexpected(record.error());
   }
   if (!*record) {
     return {};

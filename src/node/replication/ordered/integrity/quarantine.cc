@@ -13,7 +13,7 @@ Result<Partition*> Quarantine::replica(PartitionId id) const {
                 id.value());
   }
   if (partition->integrity().quarantined()) {
-    return tl::unexpected(refusal(*partition));
+    return std::unexpected(refusal(*partition));
   }
   return partition;
 }
@@ -27,7 +27,7 @@ Result<PartitionScope> Quarantine::replicas(const Keyspace& keyspace,
     }
     const auto one = replica(id);
     if (!one) {
-      return tl::unexpected(one.error());
+      return std::unexpected(one.error());
     }
     found.push_back(*one);
   }

@@ -20,7 +20,7 @@ class Quarantine {
   Result<PartitionScope> replicas(const Keyspace& keyspace,
                                   std::span<const PartitionId> only = {}) const;
   Result<void> check(PartitionId id) const {
-    return replica(id).map([](Partition*) {});
+    return replica(id).transform([](Partition*) {});
   }
   static Error refusal(const Partition& quarantined);
 

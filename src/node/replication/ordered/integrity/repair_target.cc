@@ -96,7 +96,7 @@ Result<void> RepairTarget::load(const IntegrityMessage& message, store::Batch& b
   if (message.last) {
     auto copied = copy_->finish(message.digest);
     if (!copied) {
-      return tl::unexpected(copied.error());
+      return std::unexpected(copied.error());
     }
     state_.checkpoint = std::move(*copied);
     state_.checkpoint.record.generation = setup_.generation;

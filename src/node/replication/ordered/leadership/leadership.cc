@@ -59,7 +59,7 @@ Result<PartitionScope> Leadership::candidates(const Keyspace& keyspace) const {
 
 Result<void> Leadership::request_keyspace(const Session& session) {
   if (deps_.keyspaces.of(session) == nullptr) {
-    return tl::unexpected(deps_.keyspaces.missing());
+    return std::unexpected(deps_.keyspaces.missing());
   }
   const auto& keyspace = *deps_.keyspaces.of(session);
   if (keyspace.leaderless()) {
@@ -72,13 +72,13 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   }
   const auto replicas = candidates(keyspace);
   if (!replicas) {
-    return tl::unexpected(replicas.error());
+    return std::unexpected(replicas.error());
   }
   std::map<NodeId, std::vector<PartitionId>> leaders;
   for (const auto* replica : replicas->all()) {
     const auto leader = replica->raft().leader();
     if (!leader) {
-      return tl::unexpected(deps_.groups.no_leader(replica->id()));
+      return std::unexpected(deps_.groups.no_leader(replica->id()));
     }
     if (replica->loader() != nullptr) {
       return fail(ErrorCode::kRefused, "this node can lead once it has loaded partition {}",

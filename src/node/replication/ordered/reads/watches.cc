@@ -78,7 +78,7 @@ Result<void> Watches::add(Session& session, std::vector<Watched> found) {
   }
   if (!session.account->has_room(bytes)) {
     abort_exec(session, found.front().key, found.front().partition);
-    return tl::unexpected(session.account->memory().refuse());
+    return std::unexpected(session.account->memory().refuse());
   }
   charge = {*session.account, MemoryKind::kTransactions, charge.bytes()};
   for (auto& next : found) {
