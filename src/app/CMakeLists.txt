@@ -50,8 +50,6 @@ foreach(program kvorum kvorum_partial)
   if(NOT KVORUM_SANITIZE)
     find_library(JEMALLOC jemalloc REQUIRED)  # rows are very many small blocks
     target_link_libraries(${program} PRIVATE ${JEMALLOC})
-    # The program must also run where only Debian's older C++ library is installed.
-    target_link_options(${program} PRIVATE -static-libstdc++)
   endif()
 endforeach()
 kvorum_link_first(kvorum kvorum_sim kvorum_check kvorum_load_generator)
