@@ -35,7 +35,7 @@ std::uint64_t AuditSampler::update(const Totals& now, std::uint64_t per_second) 
 
 BySampleClass<std::uint64_t> ClassSampler::update(
     Duration time, const BySampleClass<check::positions::Traffic>& traffic) {
-  constexpr auto kBusyPerSecond = AuditSampler::kRecordsPerSecond / 10;
+  static constexpr auto kBusyPerSecond = AuditSampler::kRecordsPerSecond / 10;
   const auto busy = std::ranges::count_if(traffic.values, [time](const auto& one) {
     return one.records > kBusyPerSecond * static_cast<std::uint64_t>(1 + time / 1s);
   });

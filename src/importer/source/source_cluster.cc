@@ -144,7 +144,7 @@ bool SourceCluster::uses_host_name(const std::string& name) {
 }
 
 Result<Layout> SourceCluster::ask(const client::Endpoint& node) {
-  const Layout standalone{{.primary = node, .slots = all_slots()}};
+  Layout standalone{{.primary = node, .slots = all_slots()}};
   if (is_standalone()) {
     return standalone;
   }

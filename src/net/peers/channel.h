@@ -63,11 +63,12 @@ class Channel {
     if (greeting == Greeting::kDone || greeting == Greeting::kFailed) {
       return handler(greeting == Greeting::kDone ? ErrorOf() : error_of(EPROTO));
     }
-    socket_.async_wait(greeting == Greeting::kReads ? Socket::wait_read : Socket::wait_write,
-                       [this, tls, handler = std::move(handler)](const ErrorOf& failed) mutable {
-                         failed || tls != tls_ ? handler(failed ? failed : error_of(ECANCELED))
-                                               : go_on(tls, std::move(handler));
-                       });
+    socket_.async_wait(
+        greeting == Greeting::kReads ? Socket::wait_read : Socket::wait_write,
+        [this, tls = std::move(tls), handler = std::move(handler)](const ErrorOf& failed) mutable {
+          failed || tls != tls_ ? handler(failed ? failed : error_of(ECANCELED))
+                                : go_on(tls, std::move(handler));
+        });
   }
 
   template <class Handler>
@@ -75,8 +76,8 @@ class Channel {
     const auto count = tls->receive(static_cast<char*>(buffer.data()), buffer.size());
     if (count < 0 && errno == EAGAIN) {
       return socket_.async_wait(
-          Socket::wait_read,
-          [this, tls, buffer, handler = std::move(handler)](const ErrorOf& failed) mutable {
+          Socket::wait_read, [this, tls = std::move(tls), buffer,
+                              handler = std::move(handler)](const ErrorOf& failed) mutable {
             failed || tls != tls_ ? handler(failed ? failed : error_of(ECANCELED), 0)
                                   : read(tls, buffer, std::move(handler));
           });

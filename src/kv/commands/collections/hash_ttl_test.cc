@@ -34,7 +34,7 @@ class HashTtl : public ::testing::Test, public KeyListener {
     for (std::size_t fetched = 0;;) {
       std::vector<ColdRow> missing;
       machine_.try_out(
-          entry, [](auto...) {}, missing);
+          entry, [](const auto&...) {}, missing);
       if (missing.empty()) {
         return fetched;
       }
