@@ -115,8 +115,9 @@ class FullQueue(SharedCluster):
         wait_for(self.is_refused, "a full database")
 
     def is_refused(self):
+        self.written += 1  # the limit for keys refuses only new keys
         try:
-            return not self.client.ask("RPUSH", "jobs", 1)  # other writes may use the reserve
+            return not self.client.ask("RPUSH", self.written, 1)  # other writes may use the reserve
         except RespError as error:
             return str(error).startswith("OOM")
 
