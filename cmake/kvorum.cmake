@@ -45,6 +45,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   endif()
 else()
   target_compile_options(kvorum_flags INTERFACE -Wshadow)
+  # Clang also reports what the templates of Debian's libraries use.
+  target_compile_options(kvorum_flags INTERFACE -Wno-deprecated-declarations)
 endif()
 target_include_directories(kvorum_flags INTERFACE ${CMAKE_SOURCE_DIR}/src)
 
