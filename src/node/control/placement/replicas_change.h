@@ -15,7 +15,6 @@ class ReplicasChange final : public MetadataChange {
   ReplicasChange(const ClusterModule& cluster, const ClusterObserver& observer, ByteView keyspace,
                  std::size_t replicas)
       : MetadataChange(cluster.changes, kKeyspacesRowKey, {}),
-        cluster_(cluster),
         observer_(observer),
         keyspace_(keyspace),
         replicas_(replicas) {}
@@ -26,7 +25,6 @@ class ReplicasChange final : public MetadataChange {
  private:
   Result<void> check_supported(const Keyspace& keyspace) const;
 
-  const ClusterModule& cluster_;
   const ClusterObserver& observer_;
   Bytes keyspace_;
   std::size_t replicas_;
