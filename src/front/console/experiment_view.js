@@ -1,6 +1,6 @@
 // Leads through a guided experiment. Its requests go through the key inspector, which shows them.
 
-import { call, directNodes, errorOf, send } from "./api.js";
+import { call, directNodes } from "./api.js";
 import { queryOf, utf8 } from "./bytes.js";
 import { byId, html, onButton, render, sentence } from "./dom.js";
 import { EXPERIMENTS } from "./experiments.js";
@@ -56,17 +56,6 @@ function obstacle() {
   return cluster.faults.length > 0 ? "Heal all links to start an experiment." : "";
 }
 
-// Asks for the node's current rules, because those of v1/cluster are from its last report.
-/** @type {(base: string, node: number) => Promise<boolean>} */
-async function isCut(base, node) {
-  const response = await send(base, "v1/faults", { method: "POST", body: "status" });
-  if (response.status >= 400) {
-    throw errorOf(response);
-  }
-  const faults = response.text.split("\n").map((rule) => ({ node, rule }));
-  return isIsolated({ ...cluster, faults }, node);
-}
-
 // `bases` has the base URL of each node.
 /** @param {Map<number, string>} bases */
 function isolator(bases) {
@@ -77,12 +66,13 @@ function isolator(bases) {
   // A sign-out may reconnect in the middle of a step or of a renewal.
   /** @type {(change: () => Promise<unknown>) => Promise<void>} */
   const inTurn = async (change) => { await (last = last.then(change, change)); };
+  /** @type {(node: number) => Promise<boolean>} */
+  const isCut = async (node) => isIsolated(await call(bases.get(node), "v1/cluster"), node);
   /** @type {(node: number) => Promise<void>} */
   const cut = (node) => sendFault(`cut ${node} * for ${FAULT_DURATION}`);
   /** @type {(node: number) => Promise<void>} */
   const renew = (node) =>
-    inTurn(async () => isolated.has(node) && await isCut(bases.get(node), node) && cut(node))
-      .catch(() => {});
+    inTurn(async () => isolated.has(node) && await isCut(node) && cut(node)).catch(() => {});
   return {
     isolate: (/** @type {number[]} */ ...nodes) => inTurn(() => Promise.all(nodes.map((node) => {
       clearInterval(isolated.get(node));
@@ -98,7 +88,7 @@ function isolator(bases) {
     }),
     // A step would explain its result by an isolation that no longer exists.
     checkIsolation: () => Promise.all([...isolated.keys()].map(async (node) => {
-      if (!await isCut(bases.get(node), node)) {
+      if (!await isCut(node)) {
         throw new Interruption(`the links of node ${node} were healed too early`);
       }
     })),

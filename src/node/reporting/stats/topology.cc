@@ -50,7 +50,10 @@ void Topology::fill(status::Section& section) const {
       section.records.back().fields.emplace_back("zone", member->zone);
     }
     if (is_recent) {
-      const auto summary = status::decode_summary(report->summary);
+      auto summary = status::decode_summary(report->summary);
+      if (node == deps_.runtime.self()) {
+        summary.faults = faults();  // its last report may be older than a client's KV.FAULT
+      }
       status::NodeSummary::each_field(summary,
                                       status::FieldCollector(section.records.back().fields));
       status::append_link_records(summary, section.records);
@@ -78,6 +81,7 @@ std::string Topology::summarize() {
   summary.alarms = alarms();
   add_rates(summary);
   add_links(summary);
+  summary.faults = faults();
   return status::to_text(summary);
 }
 
@@ -159,9 +163,14 @@ void Topology::add_links(status::NodeSummary& summary) const {
       summary.links.back().rtt_usec = *round_trip / std::chrono::microseconds(1);
     }
   }
+}
+
+std::vector<status::Fault> Topology::faults() const {
+  std::vector<status::Fault> faults;
   for (const auto& rule : deps_.cluster.faults.rules(deps_.runtime.now().mono)) {
-    summary.faults.push_back({self.value(), rule});
+    faults.push_back({deps_.runtime.self().value(), rule});
   }
+  return faults;
 }
 
 void Topology::add_keyspaces(status::Section& section) const {

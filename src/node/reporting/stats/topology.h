@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <deque>
 #include <string>
+#include <vector>
 
 #include "health/info.h"
 #include "node/base/client_memory.h"
@@ -65,6 +66,7 @@ class Topology {
   void add_rates(status::NodeSummary& summary);
   status::Alarms alarms() const;
   void add_links(status::NodeSummary& summary) const;
+  std::vector<status::Fault> faults() const;
   void add_keyspaces(status::Section& section) const;
   void add_placement(const Keyspace& keyspace, status::Section& section) const;
 

@@ -155,6 +155,17 @@ TEST_F(Asked, ItsOwnLinkIsFaultyAtOnce) {
   EXPECT_EQ(rules_, 3u);
 }
 
+TEST_F(Asked, ItsTopologyHasItsOwnRulesAtOnce) {
+  cluster_.run_for(std::chrono::seconds(1));  // until it has a report of itself
+  ask("KV.FAULT cut 1 2");
+  ask("INFO topology");
+  EXPECT_THAT(replies().back(), testing::HasSubstr("rule=cut 1 2"));
+  ask("KV.FAULT heal 1 2");
+  ask("INFO topology");
+  EXPECT_THAT(replies().back(), testing::HasSubstr("id=1,reporting=1"));
+  EXPECT_THAT(replies().back(), testing::Not(testing::HasSubstr("rule=")));
+}
+
 TEST_F(Asked, BadInputChangesNothing) {
   EXPECT_THAT(ask("KV.FAULT cut 1 7"), IsEmpty());
   EXPECT_THAT(replies(), ElementsAre("-ERR KV.FAULT: node 7 is not in the cluster"));
