@@ -161,6 +161,7 @@ TEST_F(Asked, ItsTopologyHasItsOwnRulesAtOnce) {
   ask("INFO topology");
   EXPECT_THAT(replies().back(), testing::HasSubstr("rule=cut 1 2"));
   ask("KV.FAULT heal 1 2");
+  answer(Kind::kDone);
   ask("INFO topology");
   EXPECT_THAT(replies().back(), testing::HasSubstr("id=1,reporting=1"));
   EXPECT_THAT(replies().back(), testing::Not(testing::HasSubstr("rule=")));
