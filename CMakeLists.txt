@@ -7,7 +7,8 @@ set(oldest_GNU 16)
 set(oldest_Clang 22)
 if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
   message(FATAL_ERROR "kvorum needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but "
-          "${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}")
+          "${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}. Put a newer one on the "
+          "PATH or in CXX, and delete ${CMAKE_BINARY_DIR}.")
 endif()
 
 set(CMAKE_CXX_STANDARD 23)
