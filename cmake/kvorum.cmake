@@ -11,6 +11,8 @@ endif()
 find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
+  # Debian 13's mold cannot read the linker script with which GCC adds this library.
+  add_link_options($<$<CXX_COMPILER_ID:GNU>:-fno-link-libatomic>)
 endif()
 
 find_package(GTest)  # the program alone needs none
