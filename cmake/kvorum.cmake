@@ -15,6 +15,16 @@ if(MOLD)
   add_link_options($<$<CXX_COMPILER_ID:GNU>:-fno-link-libatomic>)
 endif()
 
+# Debian's C++ library is too old, so programs load the compiler's. A static copy would share its
+# symbols with the one that RocksDB loads. The link is at ../lib/kvorum from the program, as in the
+# package, and keeps the compiler's other libraries off the run path.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
+                OUTPUT_VARIABLE cxx_library OUTPUT_STRIP_TRAILING_WHITESPACE)
+file(REAL_PATH ${cxx_library} cxx_library)
+set(CMAKE_BUILD_RPATH ${CMAKE_BINARY_DIR}/src/lib/kvorum)
+file(MAKE_DIRECTORY ${CMAKE_BUILD_RPATH})
+file(CREATE_LINK ${cxx_library} ${CMAKE_BUILD_RPATH}/libstdc++.so.6 SYMBOLIC)
+
 find_package(GTest)  # the program alone needs none
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED)

@@ -19,15 +19,11 @@ endfunction()
 
 install(TARGETS kvorum)
 
-# Debian's C++ library is too old for the program, so the compiler's is installed with it. A static
-# copy would share its symbols with the one that RocksDB and the other libraries load.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
-                OUTPUT_VARIABLE cxx_library OUTPUT_STRIP_TRAILING_WHITESPACE)
-file(REAL_PATH ${cxx_library} cxx_library)
+# The compiler's C++ library (cmake/kvorum.cmake).
 install(CODE "execute_process(COMMAND \"${CMAKE_STRIP}\" --strip-unneeded \"${cxx_library}\"
               -o \"${CMAKE_BINARY_DIR}/libstdc++.installed\" COMMAND_ERROR_IS_FATAL ANY)")
 install(FILES ${CMAKE_BINARY_DIR}/libstdc++.installed DESTINATION lib/kvorum RENAME libstdc++.so.6)
-set_target_properties(kvorum PROPERTIES INSTALL_RPATH $ORIGIN/../lib/kvorum
+set_target_properties(kvorum kvorum_partial PROPERTIES INSTALL_RPATH $ORIGIN/../lib/kvorum
                       BUILD_WITH_INSTALL_RPATH ON)
 
 install_compressed(packaging/kvorum.1 ${CMAKE_INSTALL_MANDIR}/man1 kvorum.1.gz)

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import threading
 
-from harness import BINARY
+from harness import BINARY, LIBRARIES
 from hosts import NETWORK
 
 GATEWAY = f"{NETWORK}.254"
@@ -56,9 +56,12 @@ class Container:
         folder = pathlib.Path(tempfile.mkdtemp(dir=host.dir))
         for name, text in etc.items():
             (folder / name).write_text(text)
+        libraries = [(path.resolve(), f"/opt/lib/kvorum/{path.name}", True)
+                     for path in pathlib.Path(LIBRARIES).glob("*.so.*")]
         mounts = [*((path, path, True) for path in SYSTEM_PATHS if os.path.exists(path)),
                   *((folder / name, f"/etc/{name}", True) for name in etc),
-                  (os.path.abspath(program or BINARY), "/opt/bin/kvorum", True), *mounts]
+                  (os.path.abspath(program or BINARY), "/opt/bin/kvorum", True),
+                  *libraries, *mounts]
         reader, writer = os.pipe()
         sandbox = ["bwrap", "--unshare-user", "--uid", user, "--gid", user, "--unshare-pid",
                    "--as-pid-1", "--unshare-uts", "--hostname", names[-1], "--die-with-parent",

@@ -25,6 +25,8 @@ importlib.import_module("test_output").observe()
 
 CLUSTER_VERSION = "21"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
+# The C++ library that a copy of the program needs.
+LIBRARIES = os.path.normpath(os.path.join(os.path.realpath(BINARY), "../../lib/kvorum"))
 release = importlib.import_module("releases").release
 DEADLINE = 60.0  # generous: a condition that holds ends the wait at once
 

@@ -7,8 +7,9 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from unittest import mock
 
-from harness import BINARY, ROOT, free_base_port, run
+from harness import BINARY, LIBRARIES, ROOT, free_base_port, run
 
 COMPLETE = os.path.abspath(BINARY)
 PARTIAL = COMPLETE + "_partial"
@@ -24,6 +25,7 @@ cp {complete} new$$ && mv new$$ build/release/src/app/kvorum
 
 class Clone(unittest.TestCase):
     def setUp(self):
+        self.enterContext(mock.patch.dict(os.environ, LD_LIBRARY_PATH=LIBRARIES))
         self.clone = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(" clone")))
         self.program = self.clone / "build/release/src/app/kvorum"
         self.program.parent.mkdir(parents=True)

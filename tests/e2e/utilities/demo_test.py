@@ -11,8 +11,9 @@ import subprocess
 import tempfile
 import tomllib
 import unittest
+from unittest import mock
 
-from harness import BINARY, DEADLINE, ROOT, Connection, run, wait_for
+from harness import BINARY, DEADLINE, LIBRARIES, ROOT, Connection, run, wait_for
 
 SUCCESS = "Every outcome was as expected"
 
@@ -42,6 +43,7 @@ class DemoTest(unittest.TestCase):
 
 class Output(DemoTest):
     def test_sequential_with_a_program_outside_the_checkout(self):
+        self.enterContext(mock.patch.dict(os.environ, LD_LIBRARY_PATH=LIBRARIES))
         installed = shutil.copy(BINARY, self.enterContext(tempfile.TemporaryDirectory()))
         self.expect("sequential", "put x = 1: ok", "hold 3", "put x = 2: ok",
                     r"client 1 at node 3 .* get x: 1\n", "yes  sequential holds",
