@@ -203,11 +203,6 @@ cmd_mutants() {
 }
 
 run_ctest() {
-  local prefix=()
   say "tests of the $1 build"
-  if [ "$1" = tsan ] && command -v setarch >/dev/null; then
-    # GCC 12's thread sanitizer cannot map its shadow memory where newer kernels randomise it.
-    prefix=(setarch "$(uname -m)" -R)
-  fi
-  "${prefix[@]}" python3 -B tools/run_tests.py "$report" "$@"
+  python3 -B tools/run_tests.py "$report" "$@"
 }
