@@ -17,8 +17,6 @@ namespace {
 
 // With so many bytes of requests in progress, a lane starts no further one.
 constexpr std::size_t kMaxHostedRequestBytes = std::size_t{4} << 20;
-// The most that is allocated before it arrives, whatever length a call announces.
-constexpr std::size_t kMaxReservedBytes = 2 * kMaxValueBytes;
 // A buffer up to this size is reused.
 constexpr std::size_t kKeptBufferBytes = std::size_t{8} << 10;
 

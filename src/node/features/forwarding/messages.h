@@ -1,15 +1,20 @@
 // The records of a lane's two streams. Their heads are sent as they lie in memory, little-endian.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <type_traits>
 
 #include "base/bytes.h"
 #include "kv/base/kept_reply.h"
+#include "model/command.h"
 #include "model/entry.h"
 #include "model/levels/level.h"
 
 namespace kvorum::node {
+
+// The most that is allocated for a record before it arrives, whatever length its head announces.
+inline constexpr std::size_t kMaxReservedBytes = 2 * kMaxValueBytes;
 
 // From the origin. The context and the encoded command follow. Only a call to an idle lane has a
 // context: partition, session position (partition, index), nanoseconds already blocked, user, and

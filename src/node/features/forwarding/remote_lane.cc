@@ -198,7 +198,7 @@ bool RemoteLane::receive(ByteView& bytes) {
   received_bytes_ += part.size();
   if (!call.is_unwanted) {
     if (part.size() < size) {
-      call.received.reserve(std::min<std::size_t>(size, kMaxCommandBytes));
+      call.received.reserve(std::min<std::size_t>(size, kMaxReservedBytes));
     }
     call.received += part;
     replies().add(part.size());
