@@ -40,13 +40,15 @@ void answer(const Request& request, ReplyWriter& reply) {
     reply.array(2);
   }
   const auto has = [&request](ByteView word) { return std::ranges::count(request, word) > 0; };
-  const auto scan = std::find(request.begin(), request.end(), "SCAN");
+  const auto scan = std::ranges::adjacent_find(
+      request, [](ByteView word, ByteView /*cursor*/) { return word == "SCAN"; });
   if (scan != request.end() || has("KV.RANGE")) {
     reply.array(2);
     if (scan != request.end()) {
       reply.bulk(*(scan + 1) == "0" ? "5" : "0");
     } else {
-      has("AFTER") ? reply.nil() : reply.bulk("key");
+      // A real cursor never lies before the range's start.
+      has("AFTER") || has("FROM") ? reply.nil() : reply.bulk("key");
     }
     reply.array(hash % 5);
     for (std::uint64_t i = 0; i < hash % 5; ++i) {
