@@ -380,6 +380,11 @@ Verdict check_all_keys(const History& history, const Budget& budget) {
     }
   }
   for (const auto& [key, operations] : by_key(history)) {
+    if (std::ranges::none_of(operations, [&history](auto i) {
+          return history.operations[i].ended == Ended::kOk || history.operations[i].observes();
+        })) {
+      continue;  // no operation on this key has an outcome to check
+    }
     if (std::ranges::any_of(operations, [&history](auto i) {
           return history.operations[i].op > HistoryOp::kDelete;
         })) {

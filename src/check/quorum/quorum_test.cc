@@ -151,6 +151,22 @@ TEST(Quorum, AnOrderedKeyspaceServesQuorumReadsAsLinearizable) {
   EXPECT_EQ(answer(small_history("0 append x a 0-1; 1 get x a 2-3"), kQuorum), Answer::kUnknown);
 }
 
+TEST(Quorum, AKeyWithoutAnOutcomeLeavesTheVerdictToTheOthers) {
+  const auto beside = [](const char* other, const char* read) {
+    return levels(
+        fmt::format("0 put x 1 0-1 level=quorum; 1 get x {} 2-3 level=quorum;"
+                    "2 {} level=linearizable",
+                    read, other));
+  };
+  for (const auto* other : {"cas y 1>2 0-?", "cas y 1>2 0-1 err", "append y a 0-?"}) {
+    EXPECT_EQ(beside(other, "1"), Answer::kOk) << other;
+    EXPECT_EQ(beside(other, "-"), Answer::kViolation) << other;
+  }
+  // A failed comparison is an outcome.
+  EXPECT_EQ(answer(small_history("0 put x 1 0-1; 1 get x 1 2-3; 2 cas y 1>2 0-1 fail"), kQuorum),
+            Answer::kUnknown);
+}
+
 TEST(BoundedReads, SeeWhatTheirConnectionHasSeen) {
   const std::string writes = "0 put x 1 0-1 node=1; 0 put x 2 2-3 node=1;";
   const std::string stale = " get x 1 6-7 level=bounded:1s node=";
