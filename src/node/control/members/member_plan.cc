@@ -524,8 +524,15 @@ void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
   placement.others.resize(keyspace.partitions);
   for (const auto id : partitions_of(keyspace)) {
     auto& wanted = placement.replicas[keyspace.ordinal(id)];
-    auto holders = placement.others[keyspace.ordinal(id)] =
-        plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    auto& earlier = placement.others[keyspace.ordinal(id)];
+    auto holders = earlier = plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    // A group that keeps its majority continues its move, so a receiver that was empty in the
+    // survey may be a voter by now. It has to leave like any other.
+    for (const auto node : wanted) {
+      if (!plan.heirs.contains(id) && has_node(plan.survivors, node) && !has_node(earlier, node)) {
+        earlier.insert(std::ranges::upper_bound(earlier, node), node);
+      }
+    }
     std::stable_partition(holders.begin(), holders.end(),
                           [&wanted](NodeId node) { return has_node(wanted, node); });
     holders.resize(std::min<std::size_t>(holders.size(), placement.wanted_n));

@@ -392,5 +392,27 @@ TEST_F(PlanTest, APlacedGroupKeepsTheEmptyVoterThatItsMajorityNeeds) {
   EXPECT_EQ(plan.holders.at(id), node_ids("1,5"));
 }
 
+TEST_F(PlanTest, ARecoveryDoesNotReleaseTheReceiverOfAMoveThatContinues) {
+  found("1,2,3,4,5", {"ordered"});
+  const auto id = table.keyspaces.front().first_partition;
+  const auto receiver_after = [&](ByteView survivors, std::map<PartitionId, NodeId> heirs) {
+    auto keyspace = table.keyspaces.front();
+    auto& placement = keyspace.placement;
+    placement = {.number = 2, .phase = MovePhase::kCopy, .wanted_n = 3};
+    placement.replicas.assign(keyspace.partitions, node_ids("1,4,5"));
+    placement.others.assign(keyspace.partitions, node_ids("1,3,4"));
+    RecoveryPlan plan;
+    plan.survivors = node_ids(survivors);
+    plan.heirs = std::move(heirs);
+    plan.holders[id] = node_ids("1,4");
+    recover_placement(keyspace, plan);
+    EXPECT_EQ(placement.replicas.front(), node_ids("1,4"));
+    return placement.residence(0, NodeId(5));
+  };
+  EXPECT_EQ(receiver_after("1,4,5", {}), Residence::kLeaving);
+  EXPECT_EQ(receiver_after("1,4,5", {{id, NodeId(1)}}), Residence::kNone);
+  EXPECT_EQ(receiver_after("1,4", {}), Residence::kNone);
+}
+
 }  // namespace
 }  // namespace kvorum::node
