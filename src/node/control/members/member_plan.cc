@@ -524,11 +524,12 @@ void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
   placement.others.resize(keyspace.partitions);
   for (const auto id : partitions_of(keyspace)) {
     auto& wanted = placement.replicas[keyspace.ordinal(id)];
+    const auto planned = placement.holders(keyspace.ordinal(id));
     auto& earlier = placement.others[keyspace.ordinal(id)];
     auto holders = earlier = plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
     // A group that keeps its majority continues its move, so a receiver that was empty in the
     // survey may be a voter by now. It has to leave like any other.
-    for (const auto node : wanted) {
+    for (const auto node : planned) {
       if (!plan.heirs.contains(id) && has_node(plan.survivors, node) && !has_node(earlier, node)) {
         earlier.insert(std::ranges::upper_bound(earlier, node), node);
       }

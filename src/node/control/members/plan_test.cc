@@ -395,12 +395,14 @@ TEST_F(PlanTest, APlacedGroupKeepsTheEmptyVoterThatItsMajorityNeeds) {
 TEST_F(PlanTest, ARecoveryDoesNotReleaseTheReceiverOfAMoveThatContinues) {
   found("1,2,3,4,5", {"ordered"});
   const auto id = table.keyspaces.front().first_partition;
+  auto wanted = node_ids("1,4,5");
+  auto earlier = node_ids("1,3,4");
   const auto receiver_after = [&](ByteView survivors, std::map<PartitionId, NodeId> heirs) {
     auto keyspace = table.keyspaces.front();
     auto& placement = keyspace.placement;
     placement = {.number = 2, .phase = MovePhase::kCopy, .wanted_n = 3};
-    placement.replicas.assign(keyspace.partitions, node_ids("1,4,5"));
-    placement.others.assign(keyspace.partitions, node_ids("1,3,4"));
+    placement.replicas.assign(keyspace.partitions, wanted);
+    placement.others.assign(keyspace.partitions, earlier);
     RecoveryPlan plan;
     plan.survivors = node_ids(survivors);
     plan.heirs = std::move(heirs);
@@ -412,6 +414,9 @@ TEST_F(PlanTest, ARecoveryDoesNotReleaseTheReceiverOfAMoveThatContinues) {
   EXPECT_EQ(receiver_after("1,4,5", {}), Residence::kLeaving);
   EXPECT_EQ(receiver_after("1,4,5", {{id, NodeId(1)}}), Residence::kNone);
   EXPECT_EQ(receiver_after("1,4", {}), Residence::kNone);
+  // The group's leader may not know yet that the move was reversed.
+  std::swap(wanted, earlier);
+  EXPECT_EQ(receiver_after("1,4,5", {}), Residence::kLeaving);
 }
 
 }  // namespace
