@@ -400,7 +400,9 @@ TEST_F(PlanTest, ARecoveryDoesNotReleaseTheReceiverOfAMoveThatContinues) {
   const auto receiver_after = [&](ByteView survivors, std::map<PartitionId, NodeId> heirs) {
     auto keyspace = table.keyspaces.front();
     auto& placement = keyspace.placement;
-    placement = {.number = 2, .phase = MovePhase::kCopy, .wanted_n = 3};
+    placement.number = 2;
+    placement.phase = MovePhase::kCopy;
+    placement.wanted_n = 3;
     placement.replicas.assign(keyspace.partitions, wanted);
     placement.others.assign(keyspace.partitions, earlier);
     RecoveryPlan plan;
