@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "model/keyspaces/keyspace.h"
 #include "node/base/cluster/membership.h"
-#include "node/control/members/recovery_plan.h"
 #include "node/control/planning/replica_moves.h"
 
 namespace kvorum::node {
@@ -44,8 +43,6 @@ void adopt_newer_list(MemberList& list, const MemberList& newer);
 // For a recovery, without any check: all other members are lost, and no survivor is leaving.
 void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
                     const ClusterView& view);
-// For a recovery: each placed partition stays on the survivors that have it, and grows from there.
-void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
 
 // Takes each member that joins or leaves to its next state, if it is ready for that.
 // `overdue`: stopping nodes are no longer waited for.

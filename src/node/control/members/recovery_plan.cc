@@ -311,4 +311,36 @@ std::optional<RecoveryPlan> RecoveryPlan::decode(ByteView bytes) {
   return whole && reader.done() ? std::optional(std::move(plan)) : std::nullopt;
 }
 
+// The surviving log of group 0 may lack the placement, or have one that no survivor had applied.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
+  if (!keyspace.is_placed() && !plan.holders.contains(keyspace.first_partition)) {
+    return;
+  }
+  auto& placement = keyspace.placement;
+  placement.wanted_n = std::max(placement.wanted_n, std::uint8_t{kMinPlacedReplicas});
+  placement.replicas.resize(keyspace.partitions);
+  placement.others.resize(keyspace.partitions);
+  for (const auto id : partitions_of(keyspace)) {
+    auto& wanted = placement.replicas[keyspace.ordinal(id)];
+    const auto planned = placement.holders(keyspace.ordinal(id));
+    auto& earlier = placement.others[keyspace.ordinal(id)];
+    auto holders = earlier = plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    // A group that keeps its majority continues its move, so a receiver that was empty in the
+    // survey may be a voter by now. It has to leave like any other.
+    for (const auto node : planned) {
+      if (!plan.heirs.contains(id) && has_node(plan.survivors, node) && !has_node(earlier, node)) {
+        earlier.insert(std::ranges::upper_bound(earlier, node), node);
+      }
+    }
+    std::stable_partition(holders.begin(), holders.end(),
+                          [&wanted](NodeId node) { return has_node(wanted, node); });
+    holders.resize(std::min<std::size_t>(holders.size(), placement.wanted_n));
+    std::ranges::sort(holders);
+    wanted = std::move(holders);
+  }
+  placement.number = std::max(placement.number + 1, plan.placement);
+  placement.phase = MovePhase::kCopy;
+  placement.nodes.clear();
+}
+
 }  // namespace kvorum::node

@@ -76,4 +76,7 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys);
 // Whether an heir has taken over a placed partition in a recovery that group 0 has not recorded.
 bool has_interrupted_recovery(const std::vector<Survey>& surveys);
 
+// Each placed partition stays on the survivors that have it, and grows from there.
+void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
+
 }  // namespace kvorum::node
