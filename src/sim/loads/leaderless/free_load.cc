@@ -335,7 +335,8 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
                         (code == "STALE" && client.talks() && client.moves.chance(1, 10));
   // Not all nodes have met, or there are fewer replicas than it asks for.
   const bool too_early =
-      code == "LEVEL" && (client.moves_on() || options_.spares > 0 || options_.member_ms > 0);
+      code == "LEVEL" && (client.moves_on() || options_.spares > 0 || options_.member_ms > 0 ||
+                          options_.lose_majority_ms > 0);
   if (error && !too_early &&
       std::find(kFreeExpected.begin(), kFreeExpected.end(), code) == kFreeExpected.end()) {
     std::string asked;
