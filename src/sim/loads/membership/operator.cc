@@ -173,7 +173,8 @@ void Operator::plan() {
   const bool may_remove = active.size() > replicas && world_.nemesis().all_whole();
   const auto victim = active[random_.below(active.size())];
   const auto kind = random_.below(5);
-  const bool destroys = may_remove && kind % 2 == 1 && allows_disk_loss();
+  const bool destroys =
+      may_remove && kind % 2 == 1 && allows_disk_loss() && world_.nemesis().is_formed();
   const bool adds = has_spare() && (kind < 3 || !may_remove);
   if (destroys) {
     ++counts_["members destroyed"];
