@@ -74,6 +74,10 @@ endif()
 if(KVORUM_MUTANTS)
   add_compile_definitions(KVORUM_MUTANTS)
 endif()
+# The standard library checks its preconditions in every build whose speed is not measured.
+if(KVORUM_MUTANTS OR NOT CMAKE_BUILD_TYPE STREQUAL "Release")
+  add_compile_definitions(_GLIBCXX_ASSERTIONS)
+endif()
 
 include(cmake/sources.cmake)
 include(cmake/batches.cmake)
