@@ -15,7 +15,7 @@ MACHINE_LIMITS = ("IPv6", "user namespaces", "to mount")
 # Another group of `./dev test` runs the case.
 RUNS_ELSEWHERE = ("needs the mutants build", "too slow with a sanitizer", "it needs all its seeds",
                   "a sanitizer cannot start")
-ONLY_ON_DEBIAN_12 = ("Redis 7.0", "clang-format 14", "prometheus is not installed")
+ONLY_ON_DEBIAN_12 = ("Redis 7.0", "prometheus is not installed")
 NEWER_SERVERS = ("needs Redis 8.8", "needs Valkey 9.1", "needs Celery 5.6")
 
 

@@ -21,6 +21,7 @@ from dataclasses import dataclass, field
 import links
 from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE, check_directories, check_inner_include, fits
 
+CLANG_FORMAT = "clang-format-22"  # other versions break some lines differently
 FORMATTED_RECORD = "build/formatted.txt"
 
 # Third-party headers that stay behind one door.
@@ -60,7 +61,7 @@ MUTABLE_STATICS = [
     r"[^()]*?\w+(\[\w*\])?\s*(=.*|\{.*\})?;",
     r"^(?!.*\boperator\b)(inline\s+)?"
     r"(?!(using|return|typedef|extern|const|constexpr|namespace|class|struct|enum|union|friend|"
-    r"template|goto|static|inline|public|private)\b)"
+    r"template|concept|goto|static|inline|public|private)\b)"
     rf"{NAME}(<.*>)?[\s*&]+{NAME}(\[\w*\])?\s*(=.*|\{{.*\}})?;$",
 ]
 
@@ -173,6 +174,10 @@ def blank_comments(text):
 
 def cmake_words(text):
     return re.sub(r"#[^\n]*", "", text).replace("(", " ( ").replace(")", " ) ").split()
+
+
+def older_files(tree: Tree) -> set[str]:
+    return {line for f in tree.files if f.path == "tools/older_files.txt" for line in f.lines}
 
 
 def declared_folders(tree):
@@ -449,7 +454,7 @@ def rule_commented_code(tree):
 
 def rule_handwritten_json(tree: Tree) -> Iterator[tuple[str, int, str]]:
     """New code writes JSON with JsonWriter, which cannot forget a comma or an escape."""
-    older = {line for f in tree.files if f.path == "tools/older_files.txt" for line in f.lines}
+    older = older_files(tree)
     for file in tree.cpp():
         if file.is_test or file.path in older:
             continue
@@ -475,21 +480,13 @@ def rule_link(tree):
 # --- format ---------------------------------------------------------------------------------------
 
 
-def clang_format():
-    for name in ("clang-format-14", "clang-format"):
-        found = shutil.which(name)
-        if found:
-            command = [found, "--version"]
-            if " 14." in subprocess.run(command, capture_output=True, text=True, check=True).stdout:
-                return found
-    return None
-
-
 def format_digests(tree):
     """For each file that clang-format owns, a digest of its path, its text and the styles."""
     styles = "".join(f.text for f in tree.files if f.path.endswith(".clang-format"))
-    return {f.path: hashlib.sha256((styles + f.path + f.text).encode()).hexdigest()
-            for f in tree.cpp() if re.match(r"(src|tests|bench|examples)/", f.path)}
+    older = older_files(tree)
+    return {f.path: hashlib.sha256((CLANG_FORMAT + styles + f.path + f.text).encode()).hexdigest()
+            for f in tree.cpp()
+            if re.match(r"(src|tests|bench|examples)/", f.path) and f.path not in older}
 
 
 def unchecked_files(tree):
@@ -500,19 +497,14 @@ def unchecked_files(tree):
 
 
 def rule_format(tree):
-    """clang-format 14 has nothing to change."""
+    """clang-format has nothing to change."""
     paths = unchecked_files(tree)
     if not paths:
         return
-    tool = clang_format()
-    if not tool and shutil.which("clang-format"):
-        # Debian 13 has only later versions, which format some lines differently.
-        print("tidy: formatting is not checked, because it needs clang-format 14", file=sys.stderr)
+    if not shutil.which(CLANG_FORMAT):
+        yield ".clang-format", 1, f"{CLANG_FORMAT} is missing: ./dev setup lint installs it"
         return
-    if not tool:
-        yield ".clang-format", 1, "clang-format 14 is missing: ./dev setup installs it"
-        return
-    command = [tool, "--dry-run", "--style=file", *paths]
+    command = [CLANG_FORMAT, "--dry-run", "--style=file", *paths]
     run = subprocess.run(command, cwd=tree.root, capture_output=True, text=True, check=False)
     seen = set()
     for path, line in re.findall(r"^([^:\n]+):(\d+):\d+: (?:warning|error):", run.stderr, re.M):
@@ -526,11 +518,8 @@ def rule_format(tree):
 
 
 def apply_format(tree):
-    tool, paths = clang_format(), unchecked_files(tree)
-    if not tool:
-        sys.exit("tidy: clang-format 14 is missing: ./dev setup installs it where available")
-    if paths:
-        subprocess.run([tool, "-i", "--style=file", *paths], cwd=tree.root, check=True)
+    if paths := unchecked_files(tree):
+        subprocess.run([CLANG_FORMAT, "-i", "--style=file", *paths], cwd=tree.root, check=True)
 
 
 # --- running --------------------------------------------------------------------------------------

@@ -286,10 +286,15 @@ class Text(TidyTest):
         self.expect({SRC: "std::thread t;  // tidy: allow columns, because\n"}, (SRC, 1, "pure"))
 
 
-@unittest.skipUnless(tidy.clang_format(), "needs clang-format 14")
 class Format(TidyTest):
     def test_a_file_that_clang_format_would_change(self):
         self.expect({SRC: "int  a();\n"}, (SRC, 1, "format"))
+
+    def test_an_older_file_is_left_as_it_is(self) -> None:
+        self.write({SRC: "int  a();\n", "tools/older_files.txt": SRC})
+        tidy.apply_format(tidy.read_tree(self.root))
+        self.assertEqual((self.root / SRC).read_text(), "int  a();\n")
+        self.expect({})
 
     def test_format_repairs_it(self):
         self.write({SRC: "int  a();\n"})

@@ -90,7 +90,7 @@ class Database {
       cost.dirty_bytes = static_cast<double>(state_.table.dirty_bytes());
       run(split(test.after, i));
     }
-    const auto median = [&](double Cost::*field) {
+    const auto median = [&](double Cost::* field) {
       std::sort(costs.begin(), costs.end(),
                 [&](const Cost& a, const Cost& b) { return a.*field < b.*field; });
       return costs[costs.size() / 2].*field;

@@ -23,7 +23,7 @@ constexpr std::size_t kShownRule = 128;  // bytes of one that an error repeats
 // Rules that say `name=number`.
 constexpr struct {
   ByteView name;
-  std::uint64_t Quota::*bound;
+  std::uint64_t Quota::* bound;
 } kQuotas[] = {{"max-connections", &Quota::connections},
                {"max-commands", &Quota::commands},
                {"max-unread", &Quota::unread}};

@@ -67,9 +67,8 @@ Result<std::optional<Login>> find_login() {
     return std::nullopt;
   }
   return read_password_file("KVORUM_PASSWORD_FILE", path)
-      .transform([&login](const Bytes& password) {
-        return std::optional(Login{login.user, password});
-      });
+      .transform(
+          [&login](const Bytes& password) { return std::optional(Login{login.user, password}); });
 }
 
 std::optional<Trust> find_trust() {

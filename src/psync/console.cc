@@ -36,11 +36,11 @@ std::string key_text(std::uint64_t database, ByteView key) {
 Console::Console() {
   std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead
   std::signal(SIGPIPE, SIG_IGN);
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = on_stop_signal;
   ::sigaction(SIGINT, &action, nullptr);
   ::sigaction(SIGTERM, &action, nullptr);
-  struct sigaction before {};
+  struct sigaction before{};
   if (::sigaction(SIGHUP, nullptr, &before) == 0 && before.sa_handler != SIG_IGN) {
     ::sigaction(SIGHUP, &action, nullptr);
   }

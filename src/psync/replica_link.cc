@@ -39,9 +39,8 @@ Position inherited_position(ByteView info) {
 
 Result<ReplicationState> replication_state(const SourceServer& server) {
   auto link = ReplicaLink::open(server);
-  const auto info = link.and_then([](ReplicaLink& open) {
-    return open.ask({"INFO", "replication"});
-  });
+  const auto info =
+      link.and_then([](ReplicaLink& open) { return open.ask({"INFO", "replication"}); });
   if (!info) {
     return std::unexpected(info.error());
   }
@@ -169,15 +168,9 @@ Result<Bytes> ReplicaLink::read_line(const OnProgress& on_progress) {
 Result<Bytes> ReplicaLink::request_sync(bool with_stream, ByteView id, ByteView offset,
                                         const OnProgress& on_progress) {
   return ask({"REPLCONF", "capa", "eof", "capa", "psync2"})
-      .and_then([&](const auto&) {
-        return ask({"REPLCONF", "version", "9.0.0"});
-      })
-      .and_then([&](const auto&) {
-        return ask({"REPLCONF", "rdb-only", with_stream ? "0" : "1"});
-      })
-      .and_then([&](const auto&) {
-        return send({"PSYNC", id, offset});
-      })
+      .and_then([&](const auto&) { return ask({"REPLCONF", "version", "9.0.0"}); })
+      .and_then([&](const auto&) { return ask({"REPLCONF", "rdb-only", with_stream ? "0" : "1"}); })
+      .and_then([&](const auto&) { return send({"PSYNC", id, offset}); })
       .and_then([&] { return read_line(on_progress); });
 }
 

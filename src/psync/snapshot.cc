@@ -58,7 +58,7 @@ Result<void> copy_decompressed(int file, TempFile& copy, const std::string& path
 
 Result<Snapshot> map_decompressed(int file, const std::string& path, int layers, Console& console,
                                   Snapshot::Filter is_expected) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(file, &status) == 0 && S_ISREG(status.st_mode)) {
     auto mapped = Snapshot::map(file);
     if (!mapped || !mapped->bytes().starts_with(kGzipSignature) || layers == 0) {

@@ -12,7 +12,7 @@ constexpr NodeSet kB = only(1);
 constexpr NodeSet kC = only(2);
 constexpr NodeSet kD = only(3);
 
-Rules without(bool Rules::*rule) {
+Rules without(bool Rules::* rule) {
   Rules rules;
   rules.*rule = false;
   return rules;
@@ -24,7 +24,7 @@ Outcome expect_safe(const Bounds& bounds, Rules rules = {}) {
   return outcome;
 }
 
-void expect_needed(bool Rules::*rule, const Bounds& bounds, std::string_view violation) {
+void expect_needed(bool Rules::* rule, const Bounds& bounds, std::string_view violation) {
   const auto outcome = search(bounds, without(rule));
   EXPECT_EQ(outcome.violation, violation) << outcome.trace;
 }

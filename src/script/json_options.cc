@@ -33,14 +33,14 @@ void update_switch(lua_State* lua, int& option, bool allows_null) {
   option == JsonOptions::kAsNull ? push(lua, "null") : lua_pushboolean(lua, option);
 }
 
-template <int JsonOptions::*kOption, int kMax = INT_MAX>
+template <int JsonOptions::* kOption, int kMax = INT_MAX>
 int integer_option(lua_State* lua) {
   expect_arguments(lua, 1);
   update_integer(lua, 1, json_options(lua).*kOption, 1, kMax);
   return 1;
 }
 
-template <int JsonOptions::*kOption, bool kAllowsNull = false>
+template <int JsonOptions::* kOption, bool kAllowsNull = false>
 int switch_option(lua_State* lua) {
   expect_arguments(lua, 1);
   update_switch(lua, json_options(lua).*kOption, kAllowsNull);

@@ -27,8 +27,7 @@ inline constexpr int kExcessFiles = 48;
 // RocksDB deletes the inputs of a compaction when it ends. If another thread refers to them at that
 // moment, they stay until the next flush or compaction, which an idle or full disk may never have.
 // Those that `change` makes obsolete are deleted only after it has returned.
-void delete_obsolete_tables(
-    rocksdb::DB& db, const std::function<void()>& change = [] {});
+void delete_obsolete_tables(rocksdb::DB& db, const std::function<void()>& change = [] {});
 
 // Returns the options that are in effect afterwards. The status of SetOptions() does not show that:
 // RocksDB 9 applies a change, and then fails if it cannot write its OPTIONS file.

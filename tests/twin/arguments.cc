@@ -79,18 +79,10 @@ Bytes Arguments::generate(ByteView kind) {
          return sign == "-" || sign == "+" ? sign : sign + a.member();
        }},
       {"degrees", [](Self a) { return fmt::format("1.{}", a.random_.below(1000)); }},
-      {"bit_type",
-       [](Self a) {
-         return Bytes(a.random_.pick({"u1", "i5", "u8", "u63", "i64"}));
-       }},
-      {"glob",
-       [](Self a) {
-         return Bytes(a.random_.pick({"*", "*1*", "[a-s]*", "?", "none"}));
-       }},
+      {"bit_type", [](Self a) { return Bytes(a.random_.pick({"u1", "i5", "u8", "u63", "i64"})); }},
+      {"glob", [](Self a) { return Bytes(a.random_.pick({"*", "*1*", "[a-s]*", "?", "none"})); }},
       {"lookup",
-       [](Self a) {
-         return Bytes(a.random_.pick({"#", "{s}string*", "hash*->2", "none"}));
-       }},
+       [](Self a) { return Bytes(a.random_.pick({"#", "{s}string*", "hash*->2", "none"})); }},
       {"dumped", [](Self a) { return a.dump_; }},
       {"crafted_zset", [](Self a) { return a.crafted_zset(); }},
       {"script", [](Self a) { return a.random_.one_in(20) ? a.library() : a.script(); }},

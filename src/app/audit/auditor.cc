@@ -65,7 +65,7 @@ class Auditor {
 
   // A held SIGHUP arrives even under nohup.
   static bool await_interrupt() {
-    struct sigaction hangup {};
+    struct sigaction hangup{};
     ::sigaction(SIGHUP, nullptr, &hangup);
     const int signal = held_signal(kStepInterval);
     return signal != 0 && (signal != SIGHUP || hangup.sa_handler != SIG_IGN);

@@ -23,10 +23,10 @@ volatile std::sig_atomic_t backup_interrupted = 0;
 // Without SA_RESTART, so that a read or write on a pipe returns.
 void catch_interruptions() {
   std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = [](int) { backup_interrupted = 1; };
   for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-    struct sigaction before {};
+    struct sigaction before{};
     if (::sigaction(number, nullptr, &before) == 0 && before.sa_handler != SIG_IGN) {
       ::sigaction(number, &action, nullptr);
     }

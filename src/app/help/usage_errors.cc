@@ -87,9 +87,8 @@ std::string reword_value_error(const Argument& argument, std::string_view name,
                                std::string_view detail) {
   if (const auto parts = split_message(detail, " not in {")) {
     std::vector<kvorum::Word> candidates(argument.choices.size());
-    std::ranges::transform(argument.choices, candidates.begin(), [](const std::string& choice) {
-      return kvorum::Word{choice, choice};
-    });
+    std::ranges::transform(argument.choices, candidates.begin(),
+                           [](const std::string& choice) { return kvorum::Word{choice, choice}; });
     return fmt::format("{}: '{}' is not one of {}{}", name, parts->first,
                        fmt::join(argument.choices, ", "),
                        did_you_mean(suggest(parts->first, candidates)));

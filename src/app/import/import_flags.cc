@@ -32,10 +32,7 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
       ->excludes(follow, replace, users, acl_file);
   verb->add_option_function<std::string>(
-          "--only-db",
-          [&job](const std::string& database) {
-            job.only = {database, {}};
-          },
+          "--only-db", [&job](const std::string& database) { job.only = {database, {}}; },
           "Copy only this database, or this keyspace of a backup, and no functions")
       ->type_name("DATABASE")
       ->excludes(users, acl_file);

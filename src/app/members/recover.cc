@@ -356,7 +356,7 @@ Result<std::string> directory_to_reset(const std::string& data) {
 }
 
 Result<void> reset_password(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) == 0 && status.st_uid != ::geteuid()) {
     return fail(ErrorCode::kGeneric,
                 "{} belongs to another user, whose node could not use the files that this command "

@@ -97,10 +97,7 @@ Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind,
       admin_(target_.value_or(client::Endpoint())) {}
 
 Result<ClusterConfig> Joiner::fetch_settings() {
-  return with_retries(flags_.retries,
-                      [this] {
-                        return admin_.call({"KV.MEMBERS", "SETTINGS"});
-                      })
+  return with_retries(flags_.retries, [this] { return admin_.call({"KV.MEMBERS", "SETTINGS"}); })
       .transform_error([this](const Error& error) {
         return Error{ErrorCode::kIo,
                      fmt::format("cannot join {}: {}", flags_.target, error.detail)};
@@ -268,9 +265,8 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
 
 // A cluster of 0.8.0 does not know the subcommand, and accepts plain text.
 Result<std::vector<Bytes>> Joiner::fetch_peer_passwords(const ClusterConfig& config) {
-  const auto reply = with_retries(flags_.retries, [this] {
-    return admin_.call({"KV.MEMBERS", "PASSWORDS"});
-  });
+  const auto reply =
+      with_retries(flags_.retries, [this] { return admin_.call({"KV.MEMBERS", "PASSWORDS"}); });
   std::vector<Bytes> passwords;
   if (reply) {
     std::ranges::transform(reply->elements, std::back_inserter(passwords), &wire::Reply::text);
@@ -338,9 +334,8 @@ Result<Admission> Joiner::request_admission(const ClusterConfig& config, NodeCon
         return std::move(*list);
       })
       .and_then([&](const MemberList& list) {  // as a member's, they stay valid
-        return fetch_peer_passwords(config).transform([&](const auto& passwords) {
-          return Admission{list, passwords};
-        });
+        return fetch_peer_passwords(config).transform(
+            [&](const auto& passwords) { return Admission{list, passwords}; });
       });
 }
 

@@ -58,7 +58,7 @@ void drain_log_at_crash(int number, siginfo_t* info, void*) {
 }
 
 void catch_crash_signals() {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_sigaction = drain_log_at_crash;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (const int number : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {

@@ -137,7 +137,7 @@ class DependencyGraph {
     }
   }
 
-  std::vector<std::uint32_t> committed_by(std::int64_t Transaction::*time) const {
+  std::vector<std::uint32_t> committed_by(std::int64_t Transaction::* time) const {
     std::vector<std::uint32_t> order;
     for (std::uint32_t i = 0; i < transactions_.size(); ++i) {
       if (versions_.committed[i]) {

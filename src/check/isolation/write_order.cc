@@ -135,9 +135,11 @@ class WriteOrderSearch {
 
   bool holds(const SegmentPair& pair) const {
     return position(pair.earlier->last_commit) < position(pair.later->first_begin) &&
-           std::ranges::all_of(pair.earlier->last_readers, [&](const Endpoint& reader) {
-             return position(reader) < position(pair.later->first_commit);
-           });
+           std::ranges::all_of(
+               pair.earlier->last_readers,
+               [&](const Endpoint& reader) {
+                 return position(reader) < position(pair.later->first_commit);
+               });
   }
 
   // Adds the edges of this order, or returns why that is impossible.

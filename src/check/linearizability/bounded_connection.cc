@@ -79,10 +79,12 @@ class ConnectionCheck {
 
   bool went_back(std::uint32_t read, const Seen& seen) const {
     return op(seen.by).end_ns < op(read).start_ns &&
-           std::ranges::all_of(sources(read), [&](auto source) {
-             return op(source).end_ns < op(seen.write).start_ns ||
-                    op(source).start_ns > op(read).end_ns;
-           });
+           std::ranges::all_of(
+               sources(read),
+               [&](auto source) {
+                 return op(source).end_ns < op(seen.write).start_ns ||
+                        op(source).start_ns > op(read).end_ns;
+               });
   }
 
   Verdict violation(std::uint32_t read, const Seen& seen) const {

@@ -72,7 +72,7 @@ std::string MergingCluster::agreed() {
   return rows.size() == 1 ? shown.front() : fmt::format("{}", fmt::join(shown, " | "));
 }
 
-std::uint64_t MergingCluster::total(std::uint64_t Stats::*counter) {
+std::uint64_t MergingCluster::total(std::uint64_t Stats::* counter) {
   std::uint64_t sum = 0;
   for (const auto& [id, one] : nodes()) {
     sum += one.core ? one.core->stats().*counter : 0;

@@ -36,7 +36,7 @@ class MergingCluster : public Cluster {
   MergeRecord record(unsigned id);
   // What the running replicas show, if their records are equal. Otherwise each of them.
   std::string agreed();
-  std::uint64_t total(std::uint64_t Stats::*counter);
+  std::uint64_t total(std::uint64_t Stats::* counter);
 
   void drop_anti_entropy();
   void restart(unsigned id, bool crashes);

@@ -110,9 +110,8 @@ bool Records::collect(Partition& partition, ByteView key, Result& result, Bytes&
     ours_.load({row->context, {}});
     const Writer writer = begin_write(partition, ours_, stamp);
     ours_.write(Edit(), writer, self_.now.wall, nullptr);
-    partition.scan.without_debt([&] {
-      end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
-    });
+    partition.scan.without_debt(
+        [&] { end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch); });
     return true;
   }
   if (row->cold()) {

@@ -86,9 +86,9 @@ bool Actors::is_closed(const Actor& actor) const {
 }
 
 bool Actors::are_settled() const {
-  return actors_.size() < kActors && std::ranges::all_of(actors_, [this](const Actor& actor) {
-           return !actor.gone || is_closed(actor);
-         });
+  return actors_.size() < kActors &&
+         std::ranges::all_of(
+             actors_, [this](const Actor& actor) { return !actor.gone || is_closed(actor); });
 }
 
 Context Actors::open() const {

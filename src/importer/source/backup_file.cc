@@ -167,9 +167,7 @@ Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs
                                  std::move(file), console)
               .run();
         })
-        .transform([&](Snapshot converted) {
-          return Part{std::move(converted), backup.name};
-        })
+        .transform([&](Snapshot converted) { return Part{std::move(converted), backup.name}; })
         .transform_error(with_name_of(backup));
   });
 }

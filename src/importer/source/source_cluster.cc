@@ -149,9 +149,8 @@ Result<Layout> SourceCluster::ask(const client::Endpoint& node) {
     return standalone;
   }
   auto link = ReplicaLink::open(server_at(node));
-  const auto nodes = link.and_then([](ReplicaLink& open) {
-    return open.ask({"CLUSTER", "NODES"});
-  });
+  const auto nodes =
+      link.and_then([](ReplicaLink& open) { return open.ask({"CLUSTER", "NODES"}); });
   if (!nodes) {
     return std::unexpected(nodes.error());
   }

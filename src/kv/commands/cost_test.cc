@@ -153,8 +153,7 @@ class CostTest : public ::testing::Test {
     if (cold.empty() && is_write(spec.op)) {
       const Entry entry{Term(3), machine_.applied().next(), EntryType::kCommands, log_.now,
                         share(run_of(kTestClient, log_.seq, {spec}))};
-      machine_.try_out(
-          entry, [](ClientId, std::uint64_t, bool, const Machine::Visit&) {}, cold);
+      machine_.try_out(entry, [](ClientId, std::uint64_t, bool, const Machine::Visit&) {}, cold);
     }
     return cold;
   }

@@ -105,8 +105,7 @@ class MemoryLimit : public testing::TestWithParam<bool> {
     for (bool again = GetParam(); again; again = fetch(missing)) {
       machine_.missing(entry, missing);
       if (missing.empty()) {
-        machine_.try_out(
-            entry, [](auto&&...) {}, missing);
+        machine_.try_out(entry, [](auto&&...) {}, missing);
       }
     }
     return log_.apply(*entry.payload);

@@ -70,8 +70,7 @@ class ScriptLog : public ::testing::Test {
                 share(run_of(kTestClient, log_.seq, {spec}))};
     for (rounds_ = 0;; ++rounds_) {
       std::vector<ColdRow> rows(1);  // somebody else's
-      machine_.try_out(
-          entry, [](ClientId, std::uint64_t, bool, const Machine::Visit&) {}, rows);
+      machine_.try_out(entry, [](ClientId, std::uint64_t, bool, const Machine::Visit&) {}, rows);
       rows.erase(rows.begin());
       if (rows.empty()) {
         return log_.run(spec);

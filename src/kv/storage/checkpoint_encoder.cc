@@ -98,9 +98,7 @@ Bytes CheckpointEncoder::list_chunks(Large& large) {
       [&](std::uint32_t number, const boost::intrusive_ptr<Chunks::Node>& node) {
         chunks_.push_back({{id, number}, large.type_of(number), node});
       },
-      [&](std::uint32_t number) {
-        chunks_.push_back({{id, number}, {}, nullptr});
-      });
+      [&](std::uint32_t number) { chunks_.push_back({{id, number}, {}, nullptr}); });
   table_.count(large);
   return value;
 }

@@ -53,7 +53,8 @@ std::vector<AvailabilitySlice> availability(const RunRecord& record, std::size_t
   std::vector<AvailabilitySlice> slices(count);
   const auto slice_ns =
       static_cast<double>(std::max<std::int64_t>(record.took_ns, 1)) / static_cast<double>(count);
-  const auto add = [&](double AvailabilitySlice::*share, std::int64_t from_ns, std::int64_t to_ns) {
+  const auto add = [&](double AvailabilitySlice::* share, std::int64_t from_ns,
+                       std::int64_t to_ns) {
     const auto from = static_cast<double>(from_ns) / slice_ns;
     const auto to = static_cast<double>(to_ns) / slice_ns;
     for (auto i = static_cast<std::size_t>(from); i < count && static_cast<double>(i) < to; ++i) {

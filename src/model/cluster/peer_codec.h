@@ -33,23 +33,15 @@ inline constexpr Duration kMaxEncodedDuration{std::int64_t{1} << 60};
 namespace codec_detail {
 
 template <class T>
-concept Number = std::integral<T> || std::is_enum_v<T> || requires(T id) {
-  T(id.next().value());
-};
+concept Number = std::integral<T> || std::is_enum_v<T> || requires(T id) { T(id.next().value()); };
 template <class T>
 inline constexpr bool kIsText = std::same_as<T, Bytes> || std::same_as<T, ByteView>;
 template <class T>
-concept Optional = requires(T optional) {
-  optional.has_value();
-};
+concept Optional = requires(T optional) { optional.has_value(); };
 template <class T>
-concept Pair = requires {
-  typename T::second_type;
-};
+concept Pair = requires { typename T::second_type; };
 template <class T>
-concept HasOpcode = requires {
-  T::kOp;
-};
+concept HasOpcode = requires { T::kOp; };
 
 template <Number T>
 std::uint64_t to_integer(T value) {

@@ -10,7 +10,7 @@ namespace {
 
 // During a transition, at least the earlier value.
 std::uint8_t at_least(const Keyspace& keyspace, std::uint8_t count,
-                      std::uint8_t Transition::*earlier) {
+                      std::uint8_t Transition::* earlier) {
   return keyspace.transition
              ? std::max(count, std::min(keyspace.n, (*keyspace.transition).*earlier))
              : count;

@@ -203,8 +203,7 @@ void reply_with_value(lua_State* lua, ReplyWriter& reply) {
 
 Bytes error_line(lua_State* lua, Bytes text) {
   if (!legacy::keeps_line_breaks_in_errors(lua)) {
-    std::ranges::replace_if(
-        text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+    std::ranges::replace_if(text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   }
   return text;
 }

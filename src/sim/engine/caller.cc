@@ -204,8 +204,7 @@ void Caller::run_for(Duration duration) {
 
 wire::Reply Caller::await(const Target& target, const Args& args) {
   std::optional<wire::Reply> answer;
-  call(
-      target, args, [&answer](const wire::Reply& reply) { answer = reply; }, kAwaitTimeout);
+  call(target, args, [&answer](const wire::Reply& reply) { answer = reply; }, kAwaitTimeout);
   while (!answer && cluster_.step()) {
   }
   return answer.value_or(error_reply("UNKNOWN the run has failed"));

@@ -13,7 +13,7 @@ namespace kvorum::sim {
 // What --set and --shrink know about one number of Options.
 struct OptionInfo {
   const char* name;
-  std::int64_t Options::*field;
+  std::int64_t Options::* field;
   std::int64_t min;
   std::int64_t max;
   const char* description;

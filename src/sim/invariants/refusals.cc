@@ -99,11 +99,14 @@ void Refusals::check_lost(const FreeRefusal& refusal) const {
 }
 
 void Refusals::check_stale(const FreeRefusal& refusal, Instant now) const {
-  const bool is_connected =
-      disconnected_at_ < refusal.sent && std::ranges::all_of(servers_, [this](const auto& item) {
-        const auto process = processes_.find(item.first);
-        return item.second->running() && process != processes_.end() && process->second.reaches_all;
-      });
+  const bool is_connected = disconnected_at_ < refusal.sent &&
+                            std::ranges::all_of(
+                                servers_,
+                                [this](const auto& item) {
+                                  const auto process = processes_.find(item.first);
+                                  return item.second->running() && process != processes_.end() &&
+                                         process->second.reaches_all;
+                                });
   // Half, because the clocks of the nodes drift.
   const bool may_be_timeout =
       now - refusal.sent >= std::chrono::milliseconds(options_.request_timeout_ms) / 2;

@@ -15,7 +15,7 @@ struct DiscoveryPort {
   const char* title;
   const char* serves;  // for the help text
   std::uint16_t usual;
-  std::uint16_t NodeConfig::*field;
+  std::uint16_t NodeConfig::* field;
 };
 
 inline constexpr std::array kDiscoveryPorts{

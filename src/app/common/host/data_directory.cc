@@ -110,7 +110,7 @@ void adopt_stored_cluster_id(const std::string& path, ClusterConfig& config) {
 // RocksDB holds a POSIX write lock on the whole file LOCK.
 void unless_in_use(const std::string& path, const std::function<void()>& change) {
   const int file = ::open((path + "/LOCK").c_str(), O_RDWR | O_CLOEXEC);
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   if (file < 0 ? errno == ENOENT : ::fcntl(file, F_SETLK, &lock) == 0) {
     change();
@@ -144,9 +144,8 @@ Result<DirectoryState> inspect_directory(const std::string& path) {
   if (is_data_directory(path)) {
     return peek_data_directory(path, ClusterConfig()).and_then([](const auto& store) {
       return node::read_identity(*store).and_then([&](const auto& identity) {
-        return node::read_members(*store).transform([&](const MemberList& members) {
-          return DirectoryState{identity, members};
-        });
+        return node::read_members(*store).transform(
+            [&](const MemberList& members) { return DirectoryState{identity, members}; });
       });
     });
   }

@@ -179,8 +179,7 @@ std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places)
   }
   const auto rank_of = [&](std::uint64_t bits, std::size_t from) {
     const auto score = static_cast<double>(bits);
-    return places.lower(
-        score, [score](const Element& other) { return other.score < score; }, from);
+    return places.lower(score, [score](const Element& other) { return other.score < score; }, from);
   };
   std::vector<Span> ranks;
   for (const auto scores : candidate_scores(query)) {

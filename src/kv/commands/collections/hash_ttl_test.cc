@@ -33,8 +33,7 @@ class HashTtl : public ::testing::Test, public KeyListener {
     const Entry entry{Term(3), machine_.applied().next(), EntryType::kEmpty, log_.now + ms};
     for (std::size_t fetched = 0;;) {
       std::vector<ColdRow> missing;
-      machine_.try_out(
-          entry, [](const auto&...) {}, missing);
+      machine_.try_out(entry, [](const auto&...) {}, missing);
       if (missing.empty()) {
         return fetched;
       }

@@ -284,9 +284,8 @@ void lrem(const CallStep& step) {
     }
     *packed = std::move(after);
   } else {
-    std::for_each(gone.rbegin(), gone.rend(), [&](std::size_t index) {
-      list->erase(Span{index, index + 1});
-    });
+    std::for_each(gone.rbegin(), gone.rend(),
+                  [&](std::size_t index) { list->erase(Span{index, index + 1}); });
   }
   if (!gone.empty()) {
     keep(step, *list);

@@ -89,9 +89,8 @@ std::optional<RunWindow> window_around(ByteView runs, std::size_t index) {
 
 std::optional<std::size_t> read_runs(ByteView runs, std::vector<Register>& used) {
   used.reserve(std::min(runs.size() + 1, kRegisters));
-  const auto count = each_in_runs(runs, [&](std::size_t index, std::uint8_t rank) {
-    used.emplace_back() = {index, rank};
-  });
+  const auto count = each_in_runs(
+      runs, [&](std::size_t index, std::uint8_t rank) { used.emplace_back() = {index, rank}; });
   work::charge(8 * std::ssize(used));
   return count;
 }

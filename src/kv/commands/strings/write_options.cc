@@ -11,7 +11,7 @@ namespace {
 
 struct ScoreWord {
   ByteView word;
-  bool ScoreOptions::*option;
+  bool ScoreOptions::* option;
 };
 
 constexpr std::size_t kGeoaddWords = 3;

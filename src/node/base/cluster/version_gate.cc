@@ -27,9 +27,9 @@ Result<void> VersionGate::open(const store::Store& store) {
 
 bool VersionGate::may_be_outdated() const {
   return current_ < runtime_.options().newest_version() && metadata_.is_formed() &&
-         std::ranges::none_of(membership_.peers(), [this](const auto& entry) {
-           return entry.second.hello.program <= current_;
-         });
+         std::ranges::none_of(
+             membership_.peers(),
+             [this](const auto& entry) { return entry.second.hello.program <= current_; });
 }
 
 std::string VersionGate::objection(const PeerHello& peer) const {

@@ -149,9 +149,8 @@ Result<RequestPtr> MembersCommand::make_request(Args args) {
     const bool force = has("FORCE");
     const bool ignores_zones = has("IGNOREZONES");
     if (args.size() == 3U + (force ? 1 : 0) + (ignores_zones ? 1 : 0)) {
-      return parse_node_id(args[2]).transform([&](NodeId node) {
-        return change(Removal{node, force, ignores_zones});
-      });
+      return parse_node_id(args[2]).transform(
+          [&](NodeId node) { return change(Removal{node, force, ignores_zones}); });
     }
   }
   if (word == "CANCEL" && args.size() <= 3) {

@@ -16,8 +16,7 @@ class ClientPause {
   ClientPause(Runtime& runtime, const Partitions& partitions)
       : runtime_(runtime),
         partitions_(partitions),
-        gate_(
-            runtime, [this] { return is_on(); }, std::nullopt) {}
+        gate_(runtime, [this] { return is_on(); }, std::nullopt) {}
 
   // timeout [WRITE|ALL]
   void begin(Args args, ReplyWriter& reply);

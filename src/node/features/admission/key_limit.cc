@@ -88,8 +88,7 @@ std::string key_limit_remedy(const KeyPressure& pressure, const Keyspace* larges
 KeyLimit::KeyLimit(const KeyMonitor::Deps& deps)
     : deps_(deps),
       monitor_(deps),
-      gate_(
-          deps.runtime, [this] { return is_reached_; }, Error{ErrorCode::kOom, {}}) {
+      gate_(deps.runtime, [this] { return is_reached_; }, Error{ErrorCode::kOom, {}}) {
   deps.cluster.query_router.add<KeyPressure>(monitor_);
   deps.cluster.keyspaces.on_create(std::bind_front(&KeyLimit::check_new_keyspace, this));
 }
@@ -181,8 +180,7 @@ RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,
     const auto* current = deps_.cluster.metadata.keyspace_of(id);
     return current != nullptr && verdict_on(*current, id).admission == KeyAdmission::kWait;
   };
-  return gate_.hold(
-      args, [error = refusal(keyspace, verdict.node)] { return error; }, must_wait);
+  return gate_.hold(args, [error = refusal(keyspace, verdict.node)] { return error; }, must_wait);
 }
 
 std::optional<Error> KeyLimit::refusal_at(PartitionId id, unsigned percent) const {

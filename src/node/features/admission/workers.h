@@ -26,9 +26,7 @@ class Workers {
   };
 
   explicit Workers(const Deps& deps)
-      : deps_(deps),
-        retries_(
-            deps.runtime, [] { return true; }, Error{ErrorCode::kOom, {}}) {}
+      : deps_(deps), retries_(deps.runtime, [] { return true; }, Error{ErrorCode::kOom, {}}) {}
 
   // Every 100 ms.
   void tick() { retries_.wake_all(); }

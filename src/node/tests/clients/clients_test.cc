@@ -149,9 +149,8 @@ TEST(SlowLog, KeepsTheNewestAndTheLongest) {
   const auto answer = [&](int second, Duration taken) {
     const Instant arrived{std::chrono::seconds(second)};
     log.answered(get, arrived, ConnId(7));
-    log.end_turn(arrived + taken, {arrived, WallMs(second * 1000)}, [](ConnId) {
-      return SlowLog::Client{"1.2.3.4:5", "me"};
-    });
+    log.end_turn(arrived + taken, {arrived, WallMs(second * 1000)},
+                 [](ConnId) { return SlowLog::Client{"1.2.3.4:5", "me"}; });
   };
   answer(1, Duration(999'000));
   EXPECT_EQ(ask(log, "SLOWLOG LEN"), "0");

@@ -41,8 +41,7 @@ class RemoteTrackingTest : public ForwardingFixture {
     return after(one, send, wait);
   }
   Lines after_write(const TestClient& one, const std::string& line, Duration wait = 500ms) {
-    return after(
-        one, [&] { EXPECT_THAT(plain(leader(1)).ask(line), Not(HasSubstr("-"))); }, wait);
+    return after(one, [&] { EXPECT_THAT(plain(leader(1)).ask(line), Not(HasSubstr("-"))); }, wait);
   }
   // Loses the relay's frames from the leader of partition 1 to `origin`.
   void lose_changes() {
