@@ -582,11 +582,11 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     return fail(ErrorCode::kGeneric, "n={} w={} r={}: w and r must not exceed n", keyspace.n,
                 keyspace.w, keyspace.r);
   }
-  const auto level = level_among(options, keyspace.level);
+  auto level = level_among(options, keyspace.causal ? Level{LevelKind::kCausal} : keyspace.level);
   if (!level) {
     return std::unexpected(level.error());
   }
-  if (*level && ((*level)->kind == LevelKind::kCausal) != keyspace.causal) {
+  if ((*level && (*level)->kind == LevelKind::kCausal) != keyspace.causal) {
     return fail(ErrorCode::kLevel,
                 "ALTER cannot add or remove causality, and keyspace '{}' was created {} {}",
                 keyspace.name, keyspace.causal ? "with" : "without", kCausalWord);

@@ -96,6 +96,12 @@ TEST(KeyspaceOptions, CountsReplaceThoseOfTheLevel) {
   EXPECT_TRUE(after_alter({"level=session"}, {"r=2"}).starts_with("LEVEL"));
 }
 
+TEST(KeyspaceOptions, ACausalKeyspaceKeepsItsLevel) {
+  EXPECT_TRUE(after_alter({"level=causal"}, {"level=default"}).starts_with("LEVEL"));
+  EXPECT_EQ(after_alter({"level=causal"}, {"w=2"}), "- 2 1");
+  EXPECT_EQ(after_alter({"level=causal"}, {"level=causal", "r=2"}), "- 1 2");
+}
+
 TEST(ProvidedLevel, ATransitionUsesTheLargerCounts) {
   auto keyspace = *parse_keyspace("k", {"leaderless", "w=1", "r=2"}, 3);
   keyspace.transition = {.version = 2, .least_w = 2, .w = 3, .r = 1};

@@ -35,9 +35,10 @@ std::optional<SettingDifference> compare_level(const std::string& word, const Ke
   if (!main.leaderless() || (main.level ? *main.level == *level : w == main.w && r == main.r)) {
     return std::nullopt;
   }
-  return SettingDifference{main.level ? fmt::format("level = {}", to_string(*main.level))
-                                      : fmt::format("w = {} and r = {}", main.w, main.r),
-                           fmt::format("KV.KEYSPACE ALTER main level=default w={} r={}", w, r)};
+  return SettingDifference{
+      main.level ? fmt::format("level = {}", to_string(*main.level))
+                 : fmt::format("w = {} and r = {}", main.w, main.r),
+      fmt::format("KV.KEYSPACE ALTER main {}w={} r={}", main.causal ? "" : "level=default ", w, r)};
 }
 
 std::optional<SettingDifference> compare_setting(const std::string& name, const std::string& value,
