@@ -360,8 +360,7 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
   }
   if (const auto* named = target.find("key"); in_query && named != nullptr) {
     key = *named;
-  }
-  if (key->empty()) {
+  } else if (key->empty()) {
     return error_response(400, "ERR",
                           "the request names no key: /v1/kv/{key} or /v1/kv/?key={key}");
   }

@@ -247,8 +247,7 @@ Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target, N
   }
   if (const auto* named = target.find("key")) {
     key = *named;
-  }
-  if (key->empty()) {
+  } else if (key->empty()) {
     return error_response(
         400, "ERR", "the request names no key: /v1/replicas/{key} or /v1/replicas/?key={key}");
   }

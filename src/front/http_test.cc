@@ -708,8 +708,8 @@ TEST_F(Http, NumbersKeepTheirDigits) {
   EXPECT_EQ(rows_.rows.at("1.0"), R"({"a":true,"b\"3":[2.50,"4.0",null]})");
 }
 
-TEST_F(Http, KeysOfDotsGoIntoTheQuery) {
-  for (const Bytes key : {".", "..", "a b"}) {
+TEST_F(Http, KeysThatAPathCannotHoldGoIntoTheQuery) {
+  for (const Bytes key : {".", "..", "", "a b"}) {
     const auto target = "/v1/kv/?key=" + (key == "a b" ? "a%20b" : key);
     EXPECT_THAT(ask("PUT " + target + "&ttl_ms=500", "", "v" + key), StartsWith("HTTP/1.1 204"));
     EXPECT_EQ(rows_.rows.at(key), "v" + key);
@@ -717,7 +717,7 @@ TEST_F(Http, KeysOfDotsGoIntoTheQuery) {
     EXPECT_THAT(ask("DELETE " + target), StartsWith("HTTP/1.1 204"));
   }
   EXPECT_TRUE(rows_.rows.empty());
-  for (const auto* bad : {"/v1/kv/", "/v1/kv/?key=", "/v1/kv/a?key=a"}) {
+  for (const auto* bad : {"/v1/kv/", "/v1/kv/?key=a&key=b", "/v1/kv/a?key=a"}) {
     EXPECT_THAT(ask("GET " + Bytes(bad)), StartsWith("HTTP/1.1 400")) << bad;
   }
 }
