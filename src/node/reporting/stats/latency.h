@@ -14,7 +14,7 @@ namespace kvorum::node {
 
 class Latency {
  public:
-  // Of the buckets, in microseconds; above the last one there is another.
+  // Of the histogram's buckets, in microseconds; above the last one there is another.
   static constexpr std::array<std::int64_t, 15> kBounds = {
       100,    250,     500,     1'000,   2'500,     5'000,     10'000,   25'000,
       50'000, 100'000, 250'000, 500'000, 1'000'000, 2'500'000, 5'000'000};
@@ -30,8 +30,15 @@ class Latency {
   void add(Duration duration, std::uint64_t count);
 
   status::Histogram histogram() const;
-  using Buckets = std::array<std::uint64_t, kBounds.size() + 1>;
+
+  // For percentiles, each bucket after the first is divided into equal parts, which are at most a
+  // tenth of their lower limit wide. They continue beyond the histogram's limits.
+  static constexpr std::size_t kParts = 15;
+  static constexpr std::size_t kFurtherBounds = 8;
+  using Buckets = std::array<std::uint64_t, (kBounds.size() + kFurtherBounds - 1) * kParts + 1>;
   const Buckets& buckets() const { return buckets_; }
+  // In microseconds. The last part, which ends at 2,500 s, also counts all longer durations.
+  static std::int64_t upper_limit(std::size_t part);
 
  private:
   struct Group {

@@ -17,7 +17,7 @@
 namespace kvorum::node {
 namespace {
 
-// A percentile is the upper limit of its bucket, or the last limit if it is beyond all.
+// A percentile is the upper limit of the part of a bucket that contains it.
 status::RequestRate request_rate(const Latency::Buckets& before, Latency::Buckets counts,
                                  Duration elapsed) {
   std::ranges::transform(counts, before, counts.begin(), std::minus());
@@ -28,8 +28,7 @@ status::RequestRate request_rate(const Latency::Buckets& before, Latency::Bucket
   }
   const auto percentile = [&](std::uint64_t percent) {
     const auto bucket = std::ranges::lower_bound(counts, (total * percent + 99) / 100);
-    const auto index = static_cast<std::size_t>(bucket - counts.begin());
-    return Latency::kBounds[std::min(index, Latency::kBounds.size() - 1)];
+    return Latency::upper_limit(static_cast<std::size_t>(bucket - counts.begin()));
   };
   const auto per_sec = static_cast<double>(total) / std::chrono::duration<double>(elapsed).count();
   return {{per_sec, 1}, percentile(50), percentile(99)};

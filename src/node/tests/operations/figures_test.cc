@@ -145,6 +145,17 @@ TEST(Latency, CountsAnswersByHowLongTheyTook) {
             "500000=3,1000000=3,2500000=3,5000000=3,inf=4,sum=10210000");
 }
 
+TEST(Latency, HasAnUpperLimitWithinATenthOfEachDuration) {
+  for (std::int64_t usec = 100; usec < 2'500'000'000; usec += usec / 7) {
+    Latency latency;
+    latency.add(std::chrono::microseconds(usec), 1);
+    const auto& counts = latency.buckets();
+    const auto part = static_cast<std::size_t>(std::ranges::max_element(counts) - counts.begin());
+    EXPECT_GE(Latency::upper_limit(part), usec);
+    EXPECT_LE(Latency::upper_limit(part), usec + usec / 10);
+  }
+}
+
 TEST(Latency, IsThatOfReadsAndOfWrites) {
   TestCluster cluster(3);
   const auto leader = cluster.wait_leader();
