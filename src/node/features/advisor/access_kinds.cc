@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/keys/key_prefix.h"
+#include "health/node_status.h"
 #include "model/calls.h"
 
 namespace kvorum::node {
@@ -40,6 +41,16 @@ bool is_protocol_probe(const Session& session, const Command& command, const Req
   return (command.op == Op::kExists || command.op == Op::kGet) && !takes_passwords(session.door) &&
          request.level_class && request.level_class->kind == LevelKind::kEventual &&
          request.receipt().source == LevelSource::kRequest;
+}
+
+bool is_local_read_level(const Level& met, bool is_leaderless) {
+  return is_leaderless ? met.r <= 1
+                       : met.kind != LevelKind::kLinearizable && met.kind != LevelKind::kLease;
+}
+
+bool is_tool_key(ByteView key) {
+  constexpr ByteView kExperimentPrefix = "experiment:kvorum:";  // as in experiment_view.js
+  return key == status::kProbeKey || key.starts_with(kExperimentPrefix);
 }
 
 bool is_django_page(ByteView key) {

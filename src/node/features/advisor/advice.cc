@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <optional>
 #include <utility>
 
 #include "base/shown_text.h"
 #include "model/levels/provided_level.h"
+#include "node/features/advisor/access_kinds.h"
 #include "node/features/advisor/write_pattern.h"
 
 namespace kvorum::node {
@@ -176,6 +178,17 @@ std::string local_reads_with_same_w(const Keyspace& keyspace, ByteView prefix) {
   return met ? fmt::format("w={},r=1", met->w) : "";
 }
 
+// The level of the last sampled read may be older than the policy or the keyspace's level.
+bool has_local_level(const Keyspace& keyspace, ByteView prefix, const PrefixCounts& counts) {
+  const auto* const policy = keyspace.prefixes.match(prefix);
+  const auto stored = policy != nullptr ? std::optional(policy->level) : keyspace.level;
+  if (!stored || (names_one_count(*stored) && stored->r == 0)) {
+    return counts.is_level_local;
+  }
+  const auto met = provided_level(keyspace, *stored, Keyspace::kMaxReplicas);
+  return counts.is_level_local || (met && is_local_read_level(*met, keyspace.leaderless()));
+}
+
 std::string level_to_try(const Keyspace& keyspace, ByteView prefix, const PrefixCounts& counts) {
   if (counts.saved_us == 0) {
     return "";
@@ -241,7 +254,7 @@ std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& r
           "locks, counters, queues, WATCH or scripts were seen while the table was full, possibly "
           "on these keys");
     }
-    const bool may_weaken = advice.warnings.empty() && !counts.is_level_local;
+    const bool may_weaken = advice.warnings.empty() && !has_local_level(keyspace, prefix, counts);
     warn_of_counts(counts, advice.warnings);
     advice.unknown = may_weaken ? missing_evidence(counts, covered, rows, gaps) : "";
     if (may_weaken && advice.unknown.empty()) {

@@ -265,6 +265,21 @@ TEST(AdvisorAdvice, KeepsTheWOfTheLevelThatItReplaces) {
   EXPECT_EQ(advice_for(seen, "", keyspace).level, "w=2,r=1");
 }
 
+TEST(AdvisorAdvice, ASuggestionEndsWhenItIsApplied) {
+  for (const auto core : {Core::kOrdered, Core::kLeaderless}) {
+    Observations seen;
+    add_fresh_samples(seen, "a:1");
+    add_fresh_samples(seen, "other");
+    auto keyspace = main_keyspace();
+    keyspace.core = core;
+    keyspace.level = parse_level("quorum").value();
+    keyspace.prefixes.set("a:", parse_level(advice_for(seen, "a:", keyspace).level).value());
+    EXPECT_EQ(advice_for(seen, "a:", keyspace).command, "");
+    keyspace.level = parse_level(advice_for(seen, "", keyspace).level).value();
+    EXPECT_EQ(advice_for(seen, "", keyspace).command, "");
+  }
+}
+
 TEST(AdvisorAdvice, SuggestsNothingThatCoversKeysWhichNoReadFinds) {
   Observations seen;
   add_fresh_samples(seen, "app:1");

@@ -8,7 +8,6 @@
 
 #include "base/checksum.h"
 #include "commands/arguments.h"
-#include "health/node_status.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/transaction.h"
@@ -195,7 +194,7 @@ Sampler::Sample Sampler::take_sample(SampleRate& rate, const Session& session,
       sample.key = candidates == 1 || rate.random().chance(1, candidates) ? key : sample.key;
     }
   });
-  if (sample.keys == 0 || sample.key == status::kProbeKey || session.client.no_touch) {
+  if (sample.keys == 0 || is_tool_key(sample.key) || session.client.no_touch) {
     return sample;
   }
   sample.weight = requests * sample.keys;
@@ -260,14 +259,12 @@ void Sampler::sample_read(SampleRate& rate, const Session& session, const Comman
   const bool is_leaderless = keyspace->leaderless();
   const bool inspects = inspects_key(command);
   const auto& terms = static_cast<const DataRequest&>(request).terms();
-  const auto kind = terms.met.kind;
   const Read read{
       .place = place_of_sample(*keyspace,
                                keys == 1 ? terms.partition : keyspace->partition_of(slot_of(key))),
       .weight = weight,
       .level = terms.met,
-      .is_local = is_leaderless ? terms.met.r <= 1
-                                : kind != LevelKind::kLinearizable && kind != LevelKind::kLease,
+      .is_local = is_local_read_level(terms.met, is_leaderless),
       .is_explicit =
           terms.source == LevelSource::kRequest || terms.source == LevelSource::kConnection,
       .returns_value = !inspects && command.op != Op::kExists};
@@ -333,7 +330,8 @@ void Sampler::collect_conflicts() {
   const auto fresh =
       std::ranges::upper_bound(ledger, total < seen ? 0 : seen, {}, &dynamo::Loss::number);
   for (auto loss = fresh; loss != ledger.end(); ++loss) {
-    if (const auto* keyspace = deps_.cluster.metadata.keyspace_of(loss->partition)) {
+    if (const auto* keyspace = deps_.cluster.metadata.keyspace_of(loss->partition);
+        keyspace != nullptr && !is_tool_key(loss->key)) {
       ++observations_.row(keyspace->first_partition, loss->key).conflicts;
     }
   }
