@@ -13,7 +13,7 @@ Routed advice_exchange(const HttpTarget& target);
 // GET /v1/cluster
 Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options);
 // GET /v1/health and GET /v1/events
-Routed health_exchange(const HttpTarget& target, NodeId self);
+Routed health_exchange(const HttpTarget& target, const HttpOptions& options);
 // GET /v1/history
 Routed history_exchange(const HttpTarget& target);
 // GET /v1/keys

@@ -45,6 +45,7 @@ struct HttpOptions {
   bool probes_only = false;            // /healthz and /readyz, and credentials are ignored
   bool faults = false;                 // the node runs with --faults
   std::function<ByteView()> date;      // Framing::date; empty: no such field
+  std::string cluster_directory;       // of `kvorum cluster`, if the node belongs to one
 };
 
 // The HTTP ports of the nodes as clients reach them.

@@ -5,6 +5,7 @@
 #include "front/http_console.h"
 #include "front/status_exchange.h"
 #include "health/health_text.h"
+#include "health/problems.h"
 #include "health/text.h"
 
 namespace kvorum::front {
@@ -12,14 +13,21 @@ namespace {
 
 class HealthExchange final : public StatusExchange {
  public:
+  explicit HealthExchange(std::string directory) : directory_(std::move(directory)) {}
+
   Step begin() override { return std::vector<Words>{Words{"INFO", "health"}}; }
 
  private:
   HttpResponse respond() const override {
-    const auto health = status::decode_health(status::to_text(info()));
-    return health ? json_response(200, json_line(health_json(*health)))
-                  : error_response(503, "LOADING", "the node does not report its health yet");
+    auto health = status::decode_health(status::to_text(info()));
+    if (!health) {
+      return error_response(503, "LOADING", "the node does not report its health yet");
+    }
+    status::name_cluster_directory(*health, directory_);
+    return json_response(200, json_line(health_json(*health)));
   }
+
+  std::string directory_;
 };
 
 // The arguments of slow requests come from SLOWLOG GET, so that its permissions apply. A refusal
@@ -80,15 +88,15 @@ class EventsExchange final : public Exchange {
 
 }  // namespace
 
-Routed health_exchange(const HttpTarget& target, NodeId self) {
+Routed health_exchange(const HttpTarget& target, const HttpOptions& options) {
   if (!target.query.empty()) {
     return error_response(400, "ERR",
                           fmt::format("unknown query parameter '{}'", target.query.front().first));
   }
   if (target.path == "/v1/events") {
-    return std::make_unique<EventsExchange>(self);
+    return std::make_unique<EventsExchange>(options.self);
   }
-  return std::make_unique<HealthExchange>();
+  return std::make_unique<HealthExchange>(options.cluster_directory);
 }
 
 }  // namespace kvorum::front

@@ -153,7 +153,7 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
     return replicas_exchange(request, target, options.self);
   }
   if (path.path == "/v1/health" || path.path == "/v1/events") {
-    return health_exchange(target, options.self);
+    return health_exchange(target, options);
   }
   if (path.path == "/v1/history") {
     return history_exchange(target);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "base/parse.h"
 #include "health/catch_ups.h"
@@ -107,7 +108,29 @@ bool is_in_use(const KeyspaceFacts& keyspace) {
          keyspace.has_follower_leases;
 }
 
-std::string summary_line(const Health& health) {
+// Names the leaderless quorum that makes the cluster tolerate fewer failures than its ordered
+// partitions do. Empty if there is none.
+std::string strictest_quorum(std::span<const PartitionState> states) {
+  // The ordered partition counts if both kinds tolerate equally many.
+  const auto weakest = std::ranges::min_element(states, {}, [](const PartitionState& state) {
+    return std::pair(state.failures_tolerated,
+                     state.keyspace != nullptr && state.keyspace->is_leaderless);
+  });
+  const auto* keyspace = weakest->keyspace;
+  if (keyspace == nullptr || !keyspace->is_leaderless) {
+    return {};
+  }
+  const auto first = std::ranges::find(states, keyspace, &PartitionState::keyspace);
+  const auto& rules = keyspace->partitions[static_cast<std::size_t>(weakest - first)].quorums;
+  const auto rule = std::ranges::min_element(
+      rules, {}, [](const QuorumRule& one) { return one.members.size() - one.needed; });
+  return rule == rules.end()
+             ? ""
+             : fmt::format(": keyspace '{}' needs {} of {} {}", keyspace->name, rule->needed,
+                           counted(rule->members.size(), "node"), rule->purpose);
+}
+
+std::string summary_line(const Health& health, std::span<const PartitionState> states) {
   if (health.unavailable_partitions > 0) {
     return fmt::format("Data is unavailable: {} of {}.", health.unavailable_partitions,
                        counted(health.partitions, "partition"));
@@ -118,12 +141,13 @@ std::string summary_line(const Health& health) {
   const bool refuses_writes = std::ranges::any_of(health.problems, [](const Problem& one) {
     return one.kind == "disk-full" || one.kind == "database-full" || one.kind == "key-limit";
   });
-  return fmt::format("All data is available{}. The cluster tolerates {}{}.",
+  return fmt::format("All data is available{}. The cluster tolerates {}{}{}.",
                      refuses_writes ? ", but some writes are refused" : "",
                      health.failures_tolerated == 0
                          ? "no more node failures"
                          : counted(health.failures_tolerated, "more node failure"),
-                     health.tolerates_zone_loss.value_or(false) ? ", or the loss of a zone" : "");
+                     health.tolerates_zone_loss.value_or(false) ? ", or the loss of a zone" : "",
+                     strictest_quorum(states));
 }
 
 void add_partitions(const HealthFacts& facts, std::span<const PartitionState> states,
@@ -178,7 +202,7 @@ Health assess(const HealthFacts& facts) {
   const bool is_degraded =
       health.under_replicated_partitions > 0 || std::ranges::any_of(problems, degrades);
   health.state = !health.available ? "unavailable" : is_degraded ? "degraded" : "healthy";
-  health.summary = summary_line(health);
+  health.summary = summary_line(health, availability.partitions());
   return health;
 }
 

@@ -1,10 +1,12 @@
 // The texts for nodes that do not answer, and for links that fail.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
+#include "base/shown_text.h"
 #include "health/phrases.h"
 #include "health/problems.h"
 
@@ -36,6 +38,24 @@ std::string fault_rules(const std::vector<InjectedFault>& faults, bool fails_lin
 }
 
 }  // namespace
+
+void name_cluster_directory(Health& health, ByteView directory) {
+  if (directory.empty()) {
+    return;
+  }
+  const auto option = " --data " + shell_word(directory);
+  for (auto& problem : health.problems) {
+    for (auto* text : {&problem.effect, &problem.remedy}) {
+      for (auto at = text->find("`kvorum "); at != std::string::npos;
+           at = text->find("`kvorum ", at)) {
+        const auto end = std::min(text->find('`', at + 1), text->size());
+        at = std::min(text->find(kDataPlaceholder, at), end);
+        text->replace(at, end - at, option);
+        at += option.size();
+      }
+    }
+  }
+}
 
 Problem down_problem(const NodeIds& nodes) {
   const bool is_one = nodes.size() == 1;

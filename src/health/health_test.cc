@@ -6,6 +6,7 @@
 #include "health/decode.h"
 #include "health/event_log.h"
 #include "health/health_text.h"
+#include "health/problems.h"
 #include "health/test_assessment.h"
 #include "health/text.h"
 
@@ -99,12 +100,28 @@ TEST_F(Assessment, ALeaderlessKeyspaceNeedsItsOwnQuorumAndNoRecovery) {
   add_keyspace("carts", {{all, {{all, 3, "for w=3 r=1"}}}}).is_leaderless = true;
   EXPECT_EQ(health().state, "healthy");
   EXPECT_EQ(health().failures_tolerated, 0U);
+  EXPECT_EQ(health().summary,
+            "All data is available. The cluster tolerates no more node failures: keyspace 'carts' "
+            "needs 3 of 3 nodes for w=3 r=1.");
   node(3).is_voteless = true;
   EXPECT_TRUE(health().available);
   kill(3);
   EXPECT_FALSE(health().available);
   EXPECT_EQ(kinds(), "node-down");
   EXPECT_EQ(worst().effect, "1 partition of keyspace 'carts' has no quorum for w=3 r=1.");
+}
+
+TEST_F(Assessment, EachCommandOfARemedyNamesTheDirectoryOfALocalCluster) {
+  for (auto& one : facts_.nodes) {
+    one.address = "127.0.0.1:7001";
+  }
+  kill(3);
+  auto report = health();
+  EXPECT_THAT(report.problems[0].remedy, HasSubstr("`kvorum cluster restart 3 --data DIR`"));
+  name_cluster_directory(report, "/my data");
+  for (const std::string command : {"members remove 3 --force", "cluster restart 3"}) {
+    EXPECT_THAT(report.problems[0].remedy, HasSubstr("`kvorum " + command + " --data '/my data'`"));
+  }
 }
 
 TEST_F(Assessment, AlarmsDifferInWhatTheyCost) {

@@ -147,8 +147,8 @@ class NodeProblemFinder {
     if (std::ranges::all_of(facts_.nodes, is_local)) {
       append_sentence(
           problem.remedy,
-          fmt::format("In a local cluster, `kvorum cluster restart {0}` starts node {0}.",
-                      problem.nodes.front().value()));
+          fmt::format("In a local cluster, `kvorum cluster restart {0}{1}` starts node {0}.",
+                      problem.nodes.front().value(), kDataPlaceholder));
     }
   }
 

@@ -32,6 +32,13 @@ inline constexpr ByteView kStartAwaitedNodes = "Start, repair or remove";
 inline constexpr const char* kFaultRemedy =
     "Run `KV.FAULT heal`, which clears all injected faults.";
 
+// A node's assessment does not know the directory of a local cluster. A command that needs it ends
+// with this.
+inline constexpr ByteView kDataPlaceholder = " --data DIR";
+// Makes each `kvorum` command of the problems act on the cluster in `directory`, unless that is
+// empty. Without --data, it would act on the cluster at the default port or directory.
+void name_cluster_directory(Health& health, ByteView directory);
+
 // Its nodes seem to be down or frozen.
 bool is_absence_problem(const Problem& problem);
 bool is_link_problem(const Problem& problem);

@@ -86,7 +86,7 @@ int cluster_status(const std::string& data, bool json) {
     }
     json ? document["nodes"].push_back(process_json(row)) : print_process_row(row);
   }
-  const auto health = query_health(answering);
+  const auto health = query_health(answering, data);
   if (json) {
     document["health"] = health ? front::health_json(*health) : nullptr;
     fmt::print("{}", front::json_line(document));

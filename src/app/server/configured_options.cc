@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <functional>
 
 #include "app/common/config/trust.h"
 #include "app/common/draw.h"
 #include "app/common/host/data_directory.h"
+#include "app/common/local_cluster/cluster_dir.h"
 #include "app/common/version.h"
 #include "app/server/protection.h"
 #include "base/address.h"
@@ -16,6 +18,16 @@
 
 namespace kvorum::app {
 namespace {
+
+// Empty unless the node runs as `kvorum cluster` starts it.
+std::string cluster_directory_of(const ServerFlags& flags, NodeId self) {
+  const std::filesystem::path config(flags.config);
+  if (!config.is_absolute()) {
+    return {};
+  }
+  const ClusterDir dir(config.parent_path().string());
+  return dir.config_path() == flags.config && dir.data_path(self) == flags.data ? dir.shown() : "";
+}
 
 std::size_t command_memory_bytes(const ClusterConfig& config) {
   return std::max<std::size_t>(
@@ -115,8 +127,10 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
   options.tls = tls_options(config);
-  options.fronts = fronts_of(config, self, {flags.bind, flags.bind_http},
-                             {flags.http_origins, flags.faults, announced}, requests);
+  options.fronts =
+      fronts_of(config, self, {flags.bind, flags.bind_http},
+                {flags.http_origins, flags.faults, announced, cluster_directory_of(flags, self.id)},
+                requests);
   if (flags.probe_port != 0) {
     options.fronts.push_back(probe_front(self.id, {flags.bind_http, flags.probe_port}));
   }

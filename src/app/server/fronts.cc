@@ -49,6 +49,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   options->own_names = {self.host, bind, boost::asio::ip::host_name()};
   options->faults = web.faults;
   options->announced = web.announced;
+  options->cluster_directory = web.cluster_directory;
   options->date = [date = std::make_shared<DateField>()] { return date->now(); };
   Bytes refusal;
   front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},

@@ -21,6 +21,7 @@ struct WebAccess {
   std::vector<std::string> origins;  // of pages that may use HTTP, beside the configuration's
   bool faults = false;               // --faults
   std::shared_ptr<const AnnouncedAddresses> announced = nullptr;
+  std::string cluster_directory = {};  // of `kvorum cluster`, if the node belongs to one
 };
 
 // Of this node, on these addresses, for requests within these limits.

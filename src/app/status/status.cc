@@ -22,7 +22,7 @@ struct StatusFlags {
 
 int show_status(StatusFlags& flags) {
   const auto health = resolve_address(flags.address).and_then([&] {
-    return query_health(candidate_endpoints(flags.address));
+    return query_health(candidate_endpoints(flags.address), flags.address.data);
   });
   if (!health) {
     return report(health.error());

@@ -1,14 +1,18 @@
 #include "app/common/admin/health_query.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <set>
 #include <tuple>
 
 #include "app/common/admin/admin.h"
+#include "app/common/config/config.h"
 #include "client/endpoint.h"
 #include "health/health_text.h"
 #include "health/other_views.h"
+#include "health/problems.h"
 
 namespace kvorum::app {
 namespace {
@@ -71,14 +75,23 @@ status::Health best_view(const status::Health& first) {
   return best;
 }
 
+status::Health with_directory(status::Health health, const std::string& data) {
+  const auto config = load_config(data + "/cluster.toml");
+  if (config && fmt::format("{:016x}", config->cluster.value()) == health.cluster) {
+    status::name_cluster_directory(health, data);
+  }
+  return health;
+}
+
 }  // namespace
 
-Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints) {
+Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints,
+                                    const std::string& data) {
   Error error{ErrorCode::kIo, "no node is running"};
   for (const auto& endpoint : endpoints) {
     const auto health = health_at(endpoint, kHealthTimeout);
     if (health) {
-      return best_view(*health);
+      return with_directory(best_view(*health), data.empty() ? "./kvorum-data" : data);
     }
     error = health.error();
     if (error.code != ErrorCode::kIo && error.code != ErrorCode::kBusy) {

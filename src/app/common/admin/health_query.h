@@ -1,6 +1,7 @@
 // Asks a cluster for its health, for `kvorum status`, `members` and `cluster status`.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "base/error.h"
@@ -11,6 +12,8 @@ namespace kvorum::app {
 
 // Asks the first of these nodes that answers. If it reports an outage, it may only be partitioned
 // from the others, so the members that it cannot reach are asked too, and the best view counts.
-Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints);
+// The remedies name the directory `data`, or else the default one, if it is that of this cluster.
+Result<status::Health> query_health(const std::vector<client::Endpoint>& endpoints,
+                                    const std::string& data = {});
 
 }  // namespace kvorum::app
