@@ -37,6 +37,15 @@ class Library(NamedTuple):
     has_worker_process: bool = False
 
 
+def run_haproxy(test, folder: pathlib.Path, config: str) -> None:
+    assert set(re.findall(r"\d+\.\d+\.\d+\.\d+", config)) == {"127.0.0.1"}, config
+    (folder / "haproxy.cfg").write_text(config)
+    with open(folder / "haproxy.log", "w") as log:
+        proxy = test.enterContext(subprocess.Popen(
+            ["/usr/sbin/haproxy", "-db", "-n", "400", "-f", folder / "haproxy.cfg"], stderr=log))
+    test.addCleanup(proxy.kill)
+
+
 def start_haproxy(test, folder: pathlib.Path, replacements: dict[str, str]) -> int:
     """Runs the configuration of the manual with these parts replaced, and returns its port."""
     port = free_base_port(1)
@@ -45,12 +54,7 @@ def start_haproxy(test, folder: pathlib.Path, replacements: dict[str, str]) -> i
     for old, new in {"127.0.0.1:6379": f"127.0.0.1:{port}", **replacements}.items():
         assert old in config, old
         config = config.replace(old, new)
-    assert set(re.findall(r"\d+\.\d+\.\d+\.\d+", config)) == {"127.0.0.1"}, config
-    (folder / "haproxy.cfg").write_text(config)
-    with open(folder / "haproxy.log", "w") as log:
-        proxy = test.enterContext(subprocess.Popen(
-            ["/usr/sbin/haproxy", "-db", "-n", "400", "-f", folder / "haproxy.cfg"], stderr=log))
-    test.addCleanup(proxy.kill)
+    run_haproxy(test, folder, config)
 
     def answers():
         with Connection(port) as connection:

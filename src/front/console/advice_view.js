@@ -92,7 +92,7 @@ function entry(row) {
     row.command && [
       html("p", "If these keys are a cache: ", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
-        "data-level": row.suggested_level,
+        "data-level": row.suggested_level, "data-subject": row.command,
         "data-needs": row.prefix ? "set-prefix" : "alter-keyspace",
       }, "Use this")),
       html("p", html("strong", "Risk:"), ` ${row.risk}.`),

@@ -2,6 +2,8 @@
 
 const STATUS_TIMEOUT_MS = 3000;
 const REQUEST_TIMEOUT_MS = 30000;
+// After failed logins, a node delays the first request of each connection (model/login_delay.h).
+const MAX_LOGIN_DELAY_MS = 3000;
 const ABSENCES = ["node-down", "zone-down", "majority-lost"];  // kinds of problems
 
 /** @type {?string} */
@@ -38,7 +40,7 @@ export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...opti
   try {
     const response = await fetch(base + path, {
       ...options, headers, credentials: "omit", cache: "no-store",
-      signal: AbortSignal.timeout(timeoutMs),
+      signal: AbortSignal.timeout(timeoutMs + (authorization ? MAX_LOGIN_DELAY_MS : 0)),
     });
     const bytes = new Uint8Array(await response.arrayBuffer());
     const text = new TextDecoder().decode(bytes);
@@ -143,10 +145,13 @@ function adopt(cluster, id, theirs) {
 /** @type {(problem: Problem, nodes: number[]) => Problem} */
 function narrowed(problem, nodes) {
   const [names, verb] = nodes.length > 1 ? [`s ${nodes.join(", ")}`, "are"] : [` ${nodes}`, "is"];
-  const restart = problem.remedy.match(/ In a local cluster, [^.]*\./)?.[0] ?? "";
+  const options = problem.remedy.match(/`kvorum cluster restart \d+( [^`]*)`/)?.[1];
+  const restart = options === undefined ? ""
+    : ` In a local cluster, \`kvorum cluster restart ${nodes[0]}${options}\` starts node ` +
+      `${nodes[0]}.`;
   return {
     ...problem, nodes, cause: `Node${names} ${verb} down or unreachable.`,
-    remedy: `Start node${names}, or repair the network.${restart.replace(/\d+/g, `${nodes[0]}`)}`,
+    remedy: `Start node${names}, or repair the network.${restart}`,
   };
 }
 

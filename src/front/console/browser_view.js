@@ -1,7 +1,7 @@
 // The key browser: the keys that match a filter, page by page.
 
 import { call, describeError } from "./api.js";
-import { bytesOf, formatName, parseName, queryOf, utf8 } from "./bytes.js";
+import { bytesOf, formatName, parseName, queryOf, shortName, utf8 } from "./bytes.js";
 import {
   byId, duration, fieldsOf, html, onButton, onSubmit, plural, render, size, table,
 } from "./dom.js";
@@ -15,7 +15,6 @@ import { bindKeyspaceField, showKeyspaceField } from "./keyspace_field.js";
  */
 
 const PAGE_KEYS = 50;  // a page ends with the response that reaches this number
-const MAX_NAME_CHARACTERS = 200;
 const MAX_NAMED_RANGES = 4;
 const HOUR_MS = 3600000;
 /** @type {Record<string, string>} */
@@ -44,9 +43,9 @@ function ttlOf(ms) {
 /** @type {(key: string, listed: ListedKey) => HTMLElement} */
 function keyRow(key, { type, ttl_ms: ttl, size: count }) {
   const name = formatName(key);
-  const shown = name.length > MAX_NAME_CHARACTERS ? `${name.slice(0, MAX_NAME_CHARACTERS)}…` : name;
   return html("tr",
-    html("td", html("button", { type: "button", "data-key": name }, html("code", shown))),
+    html("td", html("button", { type: "button", "data-subject": name },
+      html("code", shortName(key)))),
     html("td", type ?? "?"), html("td", ttlOf(ttl)),
     html("td", count === undefined ? "?"
       : type === "string" ? size(count) : plural(count, ELEMENT_NOUNS[type] ?? "element")));
@@ -122,8 +121,10 @@ async function loadPage(isReload = false) {
   while (isWanted()) {
     const skip = unavailableSlots();
     skip.forEach((slots) => mine.skipped.add(slots));
-    const query = queryOf(
-      { ...search, keyspace: utf8(search.keyspace), cursor: mine.cursor, skip: skip.join(",") });
+    const query = queryOf({
+      ...search, keyspace: utf8(search.keyspace), cursor: mine.cursor,
+      skip: skip.join(",") || undefined,
+    });
     const result = await call("", `v1/keys?${query}`).catch((error) => error);
     if (!isWanted()) {
       return;
@@ -168,7 +169,7 @@ export function showBrowserForm(latest) {
 export function bindBrowser() {
   bindKeyspaceField(fields, startSearch);
   onSubmit("browser-form", startSearch);
-  onButton("key-list", ({ key }) => openKey(search.keyspace, parseName(key)));
+  onButton("key-list", ({ subject }) => openKey(search.keyspace, parseName(subject)));
   byId("stop-search").addEventListener("click", () => {
     page.isLoading = false;
     showPage();

@@ -2,6 +2,7 @@
 // byte, as atob() returns them. These functions convert them to and from text.
 
 export const MAX_SHOWN_BYTES = 4096;
+const MAX_NAME_CHARACTERS = 200;
 
 // An ASCII byte or an invalid one, unless a whole UTF-8 sequence begins there.
 const CHARACTER = new RegExp(["[\xc2-\xdf]", "\xe0[\xa0-\xbf]", "[\xe1-\xec\xee\xef][\x80-\xbf]",
@@ -52,6 +53,13 @@ export function formatName(bytes) {
   return needsQuotes ? `"${escapeAll(bytes, "")}"` : plain;
 }
 
+// The same for the start of a long name.
+/** @type {(bytes: string) => string} */
+export function shortName(bytes) {
+  const name = formatName(bytes);
+  return name.length > MAX_NAME_CHARACTERS ? `${name.slice(0, MAX_NAME_CHARACTERS)}…` : name;
+}
+
 // Text in double quotes may have the escapes of redis-cli. Other text is taken literally.
 /** @type {(text: string) => string} */
 export function parseName(text) {
@@ -63,11 +71,11 @@ export function parseName(text) {
       : Object.keys(SHORT_ESCAPES).find((byte) => SHORT_ESCAPES[byte] === escape) ?? other));
 }
 
-// A query string. The values are bytes, and empty ones are left out.
+// A query string. The values are bytes, and undefined ones are left out.
 /** @type {(parameters: Record<string, string>) => string} */
 export function queryOf(parameters) {
   /** @type {(byte: string) => string} */
   const encoded = (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return Object.entries(parameters).filter(([, value]) => value !== "")
+  return Object.entries(parameters).filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${value.replace(/[^\w.-]/g, encoded)}`).join("&");
 }

@@ -2,7 +2,8 @@
 
 import { consoleUrl } from "./api.js";
 import {
-  badge, byId, count, durations, html, plural, rate, render, row, size, stackingTable, table,
+  AT_LEAST, AT_MOST, badge, byId, count, durations, html, plural, rate, render, row, size,
+  stackingTable, table,
 } from "./dom.js";
 
 /** @type {Record<string, string>} */
@@ -41,7 +42,7 @@ const stateOf = ({ health }, id) => health.nodes.find((node) => node.id === id)?
 function requests(node, kind) {
   const p50 = node[`${kind}_p50_usec`];
   return [html("dt", `${kind}s`), html("dd", rate(node[`${kind}s_per_sec`]),
-    p50 && html("small", durations(p50, node[`${kind}_p99_usec`])))];
+    p50 && html("small", AT_MOST, durations(p50, node[`${kind}_p99_usec`])))];
 }
 
 // The node's name, as a link to its console if that is another one and its address is known.
@@ -113,7 +114,7 @@ function totalsOf(partitions) {
   return /** @type {const} */ ([["keys", count], ["bytes", size]]).map(([field, format]) => {
     const known = partitions.map((one) => one[field]).filter((value) => value !== undefined);
     return known.length === 0 ? "?"
-      : (known.length < partitions.length ? "≥\u00a0" : "") + format(known.reduce((a, b) => a + b));
+      : (known.length < partitions.length ? AT_LEAST : "") + format(known.reduce((a, b) => a + b));
   });
 }
 

@@ -60,9 +60,12 @@ export function stackingTable(head, rows) {
   return element;
 }
 
+// A control names the object that it acts on in its attribute data-subject. It is never reused for
+// another one, so neither the focus nor a click that has begun passes to that.
 /** @type {(old: Element, fresh: Element) => void} */
 function patch(old, fresh) {
-  if (old.nodeName !== fresh.nodeName || old.nodeType === Node.TEXT_NODE) {
+  if (old.nodeName !== fresh.nodeName || old.nodeType === Node.TEXT_NODE ||
+      old.getAttribute("data-subject") !== fresh.getAttribute("data-subject")) {
     return old.replaceWith(fresh);
   }
   old.getAttributeNames().filter((name) => !fresh.hasAttribute(name))
@@ -88,13 +91,14 @@ export function render(parent, ...children) {
   });
 }
 
-// `options` are [value, label] pairs. The choice stays if it is still offered.
-/** @type {(select: HTMLSelectElement, options: (string | number)[][]) => void} */
-export function setOptions(select, options) {
-  const chosen = select.value;
-  render(select, options.map(([value, label]) => html("option", { value }, label)));
-  const isOffered = options.some(([value]) => String(value) === chosen);
-  select.value = isOffered ? chosen : String(options[0]?.[0]);
+// `options` are [value, label] pairs. A choice stays even if it is no longer among them, so that a
+// form never acts on another one. Without a choice, the first option is chosen.
+/** @type {(select: HTMLSelectElement, options: (string | number)[][], chosen?: string) => void} */
+export function setOptions(select, options, chosen = select.value) {
+  const isMissing = chosen !== "" && !options.some(([value]) => String(value) === chosen);
+  const all = isMissing ? [...options, [chosen, `${chosen} (not listed)`]] : options;
+  render(select, all.map(([value, label]) => html("option", { value }, label)));
+  select.value = chosen || String(options[0]?.[0]);
 }
 
 /** @type {(usec: number) => string} */
@@ -114,6 +118,10 @@ export function period(seconds) {
     .find(([, one]) => seconds >= 2 * one) ?? ["s", 1];
   return `${Math.max(Math.floor(seconds / length), 0)}\u00a0${unit}`;
 }
+
+// These precede a figure that is a bound.
+export const AT_MOST = "≤\u00a0";
+export const AT_LEAST = "≥\u00a0";
 
 /** @type {(perSecond: number) => string} */
 export const rate = (perSecond) =>

@@ -1,10 +1,10 @@
-// Leads through a guided experiment. Its requests go through the key inspector, which shows them.
+// Leads through a guided experiment. The key inspector shows its key and its receipts.
 
 import { call, directNodes } from "./api.js";
 import { queryOf, utf8 } from "./bytes.js";
 import { byId, html, onButton, render, sentence } from "./dom.js";
 import { EXPERIMENTS } from "./experiments.js";
-import { requestInInspector, showKey } from "./key_view.js";
+import { request, showKey } from "./key_view.js";
 import { namedFirst } from "./keyspace_field.js";
 import { isIsolated, sendFault } from "./link_map.js";
 import { may, mayUse } from "./permissions.js";
@@ -14,6 +14,8 @@ import { areConcurrent } from "./vector_view.js";
 /**
  * @typedef {object} Run
  * @property {string} name
+ * @property {string} keyspace
+ * @property {string} key
  * @property {Bench} bench
  * @property {Step[]} steps
  * @property {string[]} results  of the steps that have succeeded
@@ -21,6 +23,7 @@ import { areConcurrent } from "./vector_view.js";
  */
 
 const MIN_REPLICAS = 3;
+const KEY_PREFIX = "experiment:kvorum:";  // the advisor ignores these keys
 const KEY_TTL_MS = "3600000";
 // The page renews its faults, so they soon end if it is closed or its user is deleted.
 const FAULT_DURATION = "30s";
@@ -108,14 +111,23 @@ async function prepareBench(keyspace, key) {
     throw new Error(`it needs at least three replicas in ${keyspace}, and all must be up`);
   }
   const { isolate, reconnect, checkIsolation } = isolator(bases);
+  /** @type {(method: string, node: number, level: string, value?: string) =>
+   *    Promise<ApiResponse>} */
+  async function ask(method, node, level, value) {
+    await checkIsolation();
+    const response = await request({ method, keyspace, key, node, level, value },
+      method === "PUT" ? { ttl_ms: KEY_TTL_MS } : {});
+    if (response instanceof Error) {
+      throw response;
+    }
+    return response;
+  }
   return {
     nodes: replicas.map(({ node }) => node).sort((a, b) => a - b),
     isolate,
     reconnect,
-    read: (node, level) => checkIsolation().then(() =>
-      requestInInspector("GET", { keyspace, key, node, level, value: "" }, {})),
-    write: (node, level, value) => checkIsolation().then(() =>
-      requestInInspector("PUT", { keyspace, key, node, level, value }, { ttl_ms: KEY_TTL_MS })),
+    read: (node, level) => ask("GET", node, level),
+    write: (node, level, value) => ask("PUT", node, level, value),
     areConcurrent: async (...nodes) => {
       await checkIsolation();
       const [a, b] = await Promise.all(nodes.map(async (id) =>
@@ -142,7 +154,7 @@ async function prepare(name) {
     throw new Error(`it needs ${needs}`);
   }
   // A new key, so that nobody's data is replaced.
-  const key = `experiment:${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+  const key = KEY_PREFIX + crypto.getRandomValues(new Uint32Array(1))[0].toString(36);
   return { keyspace: keyspace.name, key, bench: await prepareBench(keyspace.name, key) };
 }
 
@@ -151,7 +163,7 @@ async function start(name) {
   await stopExperiment();
   const { keyspace, key, bench } = await prepare(name);
   showKey(keyspace, key);
-  run = { name, bench, steps: EXPERIMENTS[name].steps(bench), results: [] };
+  run = { name, keyspace, key, bench, steps: EXPERIMENTS[name].steps(bench), results: [] };
 }
 
 // Withdraws the message that an experiment cannot start, once it can.
@@ -165,7 +177,8 @@ async function recheck() {
 }
 
 /** @type {(current: Run) => Promise<void>} */
-async function advance({ steps, results }) {
+async function advance({ keyspace, key, steps, results }) {
+  showKey(keyspace, key);
   results.push(await steps[results.length].run());
 }
 

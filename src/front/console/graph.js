@@ -33,11 +33,13 @@ export function logScale(values) {
 }
 
 // `moments` are in time order. A missing value interrupts its line, and a lone value is a dot.
+// `bound` precedes the latest values in the legend.
 /**
  * @type {(options: {title: string, width: number, moments: Moment[], series: Series[],
- *   scaleOf: (values: number[]) => Scale, format: (value: number) => string}) => HTMLElement}
+ *   scaleOf: (values: number[]) => Scale, format: (value: number) => string,
+ *   bound?: string}) => HTMLElement}
  */
-export function graph({ title, width, moments, series, scaleOf, format }) {
+export function graph({ title, width, moments, series, scaleOf, format, bound = "" }) {
   const scale = scaleOf(series.flatMap(({ values }) => values.filter((one) => one !== undefined)));
   const [right, bottom] = [width - MARGIN.right, HEIGHT - MARGIN.bottom];
   /** @type {(ageMs: number) => number} */
@@ -67,8 +69,8 @@ export function graph({ title, width, moments, series, scaleOf, format }) {
     { x: x(minutes * 60000), y: HEIGHT - 4, "text-anchor": minutes === 0 ? "end" : "middle" },
     minutes === 0 ? "now" : `−${minutes} min`));
   const legend = series.map(({ label, values }, i) => html(`small.legend.series${i}`,
-    `${label} ${values.at(-1) === undefined ? "–" : format(values.at(-1))}`));
-  return html("div.graph", html("h3", title, legend),
+    `${label} ${values.at(-1) === undefined ? "–" : bound + format(values.at(-1))}`));
+  return html("div.graph", html("h3", title, html("span.legends", legend)),
     svg("svg", { viewBox: `0 0 ${width} ${HEIGHT}`, role: "img", "aria-label": title },
       outages, valueAxis, timeAxis,
       series.map(({ values }, i) => svg("path", { class: `series${i}`, d: path(values) })), dots));

@@ -3,7 +3,7 @@
 
 import { alarmBadge, consoleLink, stateBadge } from "./cluster_view.js";
 import {
-  badge, byId, count, html, period, plural, rate, render, sentence, size, stackingTable,
+  AT_LEAST, badge, byId, count, html, period, plural, rate, render, sentence, size, stackingTable,
 } from "./dom.js";
 
 /** @type {Record<string, string>} */
@@ -25,28 +25,31 @@ const ifKnown = (value, format) => value !== undefined && format(value);
 const share = (bytes, limit, suffix) => bytes !== undefined &&
   [size(bytes), limit > 0 && [" ", html("small", `of\u00a0${size(limit)}`, suffix)]];
 
-// The totals cover the nodes that report a value.
+// A total is a lower bound unless every node reports its value.
 /** @type {(health: Health) => Content} */
 function totals(health) {
   /** @type {(field: keyof NodeUsage) => number | undefined} */
   const sum = (field) => (health.nodes.some((node) => field in node)
     ? health.nodes.reduce((total, node) => total + (node[field] ?? 0), 0) : undefined);
   const isLimited = health.nodes.every((node) => node.memory_limit || !node.memory_used);
-  /** @type {(part: number, whole: number) => Content} */
-  const outOf = (part, whole) => [count(part), " ", html("small", `of ${count(whole)}`)];
   /** @type {(name: string, value: Content, tone?: string | false) => HTMLElement} */
   const total = (name, value, tone) =>
     html(`div.${tone || ""}`, html("dt", name), html("dd", value || "–"));
+  /** @type {(name: string, field: keyof NodeUsage, format: (sum: number) => Content) => Content} */
+  const usage = (name, field, format) => total(name, ifKnown(sum(field),
+    (value) => [!health.nodes.every((node) => field in node) && AT_LEAST, format(value)]));
+  /** @type {(part: number, whole: number) => Content} */
+  const outOf = (part, whole) => [count(part), " ", html("small", `of ${count(whole)}`)];
   const { nodes, unavailable_partitions: down, under_replicated_partitions: under } = health;
   return [
     total("Nodes up", outOf(nodes.filter(({ state }) => state === "up").length, nodes.length)),
     total("Partitions", count(health.partitions)),
     total("Unavailable", count(down), down > 0 && "bad"),
     total("Under-replicated", count(under), under > 0 && "warn"),
-    total("Requests", ifKnown(sum("requests_per_sec"), rate)),
-    total("Errors", ifKnown(sum("errors_per_sec"), rate)),
-    total("Memory", share(sum("memory_used"), isLimited ? sum("memory_limit") : 0)),
-    total("Disk free", share(sum("disk_free"), sum("disk_total"))),
+    usage("Requests", "requests_per_sec", rate),
+    usage("Errors", "errors_per_sec", rate),
+    usage("Memory", "memory_used", (used) => share(used, isLimited ? sum("memory_limit") : 0)),
+    usage("Disk free", "disk_free", (free) => share(free, sum("disk_total"))),
     total("Last backup", ifKnown(health.last_backup_ms,
       (ms) => `${period((health.time_ms - ms) / 1000)} ago`) || "none recorded")];
 }

@@ -1,8 +1,8 @@
 // The key inspector: a key on each of its replicas, and requests with their receipts.
 
-import { call, describeError, directNodes, failureOf, send } from "./api.js";
+import { ApiError, call, describeError, directNodes, failureOf, send } from "./api.js";
 import {
-  MAX_SHOWN_BYTES, binaryOf, bytesOf, escaped, formatName, parseName, queryOf, utf8,
+  MAX_SHOWN_BYTES, binaryOf, bytesOf, escaped, formatName, parseName, queryOf, shortName, utf8,
 } from "./bytes.js";
 import {
   badge, byId, duration, fieldsOf, html, onSubmit, plural, render, setOptions,
@@ -16,7 +16,15 @@ import { isSignedIn } from "./session.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
 import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
-/** @import { ApiError } from "./api.js" */
+/**
+ * @typedef {object} KeyRequest
+ * @property {string} method
+ * @property {string} keyspace
+ * @property {string} key  bytes
+ * @property {number} node  0 if no node is known
+ * @property {string} level  empty for the default
+ * @property {string} value
+ */
 
 const REFRESH_MS = 700;
 const CATCH_UP_REFRESHES = 5;  // of a large value, while its replicas differ
@@ -34,12 +42,14 @@ const sessions = new Map();  // keyspace name to session token
 let cluster = null;
 /** @type {?object} */
 let watch = null;  // identifies the running refresh loop
-let watched = "";  // the query of the key that the tiles show
+let watched = "";  // the typed name of the key that the tiles show
+let home = 0;  // the node that has last served this page
 /** @type {Map<string, ?string>} */
 const storedLevels = new Map();  // by the name of a leaderless keyspace; null while it is unknown
 
 const target = () =>
   ({ keyspace: utf8(keyFields.keyspace.value), key: parseName(keyFields.key.value) });
+const typedName = () => JSON.stringify([keyFields.keyspace.value, keyFields.key.value]);
 
 /** @type {(bytes: string) => string} */
 const visible = (bytes) => escaped(bytes, '\n\t"');
@@ -192,7 +202,7 @@ async function refresh(key, mine) {
 
 // The tiles never show another key than the form does.
 function dropOtherKey() {
-  if (watched !== queryOf(target())) {
+  if (watched !== typedName()) {
     [watch, watched] = [null, ""];
     clearReplicas("Inspect shows a key on each replica, and repairs nothing.");
   }
@@ -201,11 +211,11 @@ function dropOtherKey() {
 export async function inspect() {
   dropOtherKey();
   const key = target();
-  if (key.key === "" || !may("inspect")) {
+  if (keyFields.key.value === "" || !may("inspect")) {
     return;
   }
   const mine = (watch = {});
-  watched = queryOf(key);
+  watched = typedName();
   // The browser's history outlasts a sign-out.
   saveInUrl(isSignedIn() ? { keyspace: "", key: "" }
     : { keyspace: keyFields.keyspace.value, key: keyFields.key.value });
@@ -246,29 +256,49 @@ function outcomeOf(method, response) {
   return response.status === 300 ? ["warn", "siblings", body] : ["good", "OK", body];
 }
 
-// With `parameters` for its query, a write needs no approval. Returns null if it is not sent, and
-// an ApiError if the node does not respond.
-/** @type {(method: string, parameters?: Record<string, string>) => Promise<?ApiResponse>} */
-async function request(method, parameters) {
-  const { keyspace, key } = target();
-  const { level: { value: chosen }, custom, via, value } = requestFields;
-  const level = chosen === "other" ? custom.value.trim() : chosen;
+/** @type {(method: string) => KeyRequest} */
+function requestOfForms(method) {
+  const { level, custom, via, value } = requestFields;
+  return {
+    method, keyspace: keyFields.keyspace.value, key: target().key, node: Number(via.value),
+    level: level.value === "other" ? custom.value.trim() : level.value, value: value.value,
+  };
+}
+
+// Throws unless this page may call the node.
+/** @type {(node: number, path: string, options: ApiOptions) => Promise<ApiResponse>} */
+async function sendThrough(node, path, options) {
+  const base = node === home ? "" : directNodes(cluster).get(node);
+  if (base === undefined) {
+    throw new ApiError(0, { code: "", message: `node ${node} is not listed`, definite: true });
+  }
+  return send(base, path, options);
+}
+
+// Sends the request, and shows its receipt. With `parameters` for its query, a write needs no
+// approval. Returns null if it is not sent, and an ApiError if the node does not respond.
+/**
+ * @param {KeyRequest} asked
+ * @param {Record<string, string>} [parameters]
+ * @returns {Promise<?(ApiResponse | ApiError)>}
+ */
+export async function request({ method, keyspace, key, node, level, value }, parameters) {
+  const where = { keyspace: utf8(keyspace), key };
   const token = SESSION_LEVELS.includes(level) && sessions.get(keyspace);
-  const title = html("span", `${VERBS[method]} `, html("code", visible(key)),
-    ` in ${keyspace}`, via.value && ` through node ${via.value}`);
+  const title = html("span", `${VERBS[method]} `, html("code", shortName(key)),
+    ` in ${keyspace}`, node > 0 && ` through node ${node}`);
   const item = html("li", html("h3", title, badge("", "waiting")));
   byId("receipts").prepend(item);
   byId("receipts").children[MAX_RECEIPTS]?.remove();
-  const base = directNodes(cluster).get(Number(via.value)) ?? "";
-  const body = method === "PUT" ? value.value : null;
-  const approved = parameters ?? await APPROVALS[method]?.(cluster, { keyspace, key }, body) ?? {};
+  const body = method === "PUT" ? value : null;
+  const approved = parameters ?? await APPROVALS[method]?.(cluster, where, body) ?? {};
   if (typeof approved === "string") {
     item.replaceChildren(html("h3", title, badge("", approved)));
     return null;
   }
   const start = performance.now();
-  const response = await send(base,
-    `v1/kv/?${queryOf({ keyspace, key, level: utf8(level), ...approved })}`, {
+  const response = await sendThrough(node,
+    `v1/kv/?${queryOf({ ...where, level: utf8(level) || undefined, ...approved })}`, {
       method, headers: token ? { "Kvorum-Session": token } : {}, body,
     }).catch((error) => error);
   const elapsed = html("small", duration(1000 * (performance.now() - start)));
@@ -278,32 +308,7 @@ async function request(method, parameters) {
   const [tone, outcome, content] = outcomeOf(method, response);
   item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
     html("div", content), ...receiptOf(response, method !== "GET", "keep_ttl" in approved));
-  return response;
-}
-
-// Fills in the forms, and sends the request. Throws if the node does not respond.
-/**
- * @param {string} method
- * @param {{keyspace: string, key: string, node: number, level: string, value: string}} fields
- * @param {Record<string, string>} parameters
- * @returns {Promise<ApiResponse>}
- */
-export async function requestInInspector(method, fields, parameters) {
-  const { keyspace, key, node, level, value } = fields;
-  if (target().keyspace !== utf8(keyspace) || target().key !== key) {
-    showKey(keyspace, key);
-  }
-  const isListed = [...requestFields.level.options].some((option) => option.value === level);
-  requestFields.level.value = isListed ? level : "other";
-  requestFields.custom.value = isListed ? "" : level;
-  requestFields.via.value = String(node);
-  requestFields.value.value = value;
-  showKeyForms(cluster);
-  const response = await request(method, parameters);
   inspect();
-  if (response instanceof Error) {
-    throw response;
-  }
   return response;
 }
 
@@ -328,9 +333,13 @@ export function showKeyForms(latest) {
   setOptions(requestFields.level,
     [["", "default"], ...levels.map((level) => [level, level]), ["other", "other…"]]);
   byId("custom-label").hidden = requestFields.level.value !== "other";
-  const nodes = cluster ? [cluster.home, ...directNodes(cluster).keys()] : [];
-  setOptions(requestFields.via, nodes.map((node) => [node, `node ${node}`]));
-  byId("via-label").hidden = nodes.length < 2;
+  // Behind a load balancer, another node may take over the page, and with it the default choice.
+  const { via } = requestFields;
+  const chosen = Number(via.value) === home ? "" : via.value;
+  home = cluster?.home ?? home;
+  const nodes = home > 0 ? [home, ...directNodes(cluster).keys()] : [];
+  setOptions(via, nodes.map((node) => [node, `node ${node}`]), chosen);
+  byId("via-label").hidden = via.options.length < 2;
 }
 
 /** @type {(onWrite: () => void) => void} */
@@ -355,8 +364,7 @@ export function bindInspector(onWrite) {
     if (keyFields.key.form.reportValidity()) {
       inspect();
       const method = event.submitter.getAttribute("value");
-      await request(method);
-      inspect();
+      await request(requestOfForms(method));
       if (method !== "GET") {
         onWrite();
       }

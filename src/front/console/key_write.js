@@ -1,43 +1,40 @@
 // What the inspector checks, and asks the user, before it writes or deletes a key.
 
 import { describeError } from "./api.js";
-import { formatName } from "./bytes.js";
+import { shortName } from "./bytes.js";
 import { plural } from "./dom.js";
 import { loadReplicas } from "./replicas.js";
 
 // The further query parameters of a request, or why it is not sent.
 /** @typedef {Record<string, string> | "cancelled" | "no such key"} Approval */
 
-const MAX_NAME_CHARACTERS = 100;
 /** @type {Record<string, string>} */
 const TYPE_NAMES = { zset: "sorted set" };
 
 /** @type {(target: Target) => string} */
-function nameOf({ keyspace, key }) {
-  const name = formatName(key);
-  const shown = name.length > MAX_NAME_CHARACTERS ? `${name.slice(0, MAX_NAME_CHARACTERS)}…` : name;
-  return `the key ${shown} in ${keyspace}`;
-}
+const nameOf = ({ keyspace, key }) => `the key ${shortName(key)} in ${keyspace}`;
 
 // Reads the key anew, because the page may show an earlier state or another key. `doubt` says why
-// there may be other records.
+// there may be other records. The key's state counts as known if a majority has answered.
 /**
  * @param {?Cluster} cluster
  * @param {Target} target
- * @returns {Promise<{records: KeyRecord[], doubt: string, lacksQuorum: boolean}>}
+ * @returns {Promise<{records: KeyRecord[], doubt: string, lacksQuorum: boolean,
+ *   isKnown: boolean}>}
  */
 async function liveRecords(cluster, target) {
   try {
     const { replicas } = await loadReplicas(cluster, target);
     const silent = replicas.filter(({ error }) => error).map(({ node }) => node);
+    const lacksQuorum = 2 * silent.length >= replicas.length;
     return {
       records: replicas.flatMap(({ versions }) => versions ?? []).filter(({ deleted }) => !deleted),
       doubt: silent.length === 0 ? ""
         : `node${silent.length > 1 ? "s" : ""} ${silent.join(", ")} did not answer`,
-      lacksQuorum: 2 * silent.length >= replicas.length,
+      lacksQuorum, isKnown: !lacksQuorum,
     };
   } catch (error) {
-    return { records: [], doubt: describeError(error), lacksQuorum: false };
+    return { records: [], doubt: describeError(error), lacksQuorum: false, isKnown: false };
   }
 }
 
@@ -53,11 +50,11 @@ function lossOfCollection(records) {
 
 /** @type {(cluster: ?Cluster, target: Target, value: string) => Promise<Approval>} */
 export async function approveWrite(cluster, target, value) {
-  const { records, doubt, lacksQuorum } = await liveRecords(cluster, target);
+  const { records, doubt, lacksQuorum, isKnown } = await liveRecords(cluster, target);
   // keep_ttl reads a quorum first, which a write to a key without a TTL should not depend on.
   const keepsTtl = records.some((record) => record.deadline_ms) || (doubt && !lacksQuorum);
   const risks = [lossOfCollection(records), value === "" && "The field Value is empty.",
-    doubt && `Its latest state could not be read: ${doubt}. Whatever it holds will be lost` +
+    !isKnown && `Its latest state could not be read: ${doubt}. Whatever it holds will be lost` +
       (keepsTtl ? "." : ", and so will its TTL.")].filter(Boolean);
   const question = `Replace ${nameOf(target)} with ${value === "" ? "an empty" : "a"} string?`;
   if (risks.length > 0 && !confirm([question, ...risks].join("\n\n"))) {

@@ -9,6 +9,9 @@ const LEVELS = {
   leaderless: ["eventual", "session", "causal", "quorum", "all"],
 };
 
+// The fields that have got their first keyspace. Afterwards only the user changes it.
+const preset = new WeakSet();
+
 // All levels if the keyspace is unknown. Only a keyspace whose own level is `causal` offers that.
 /** @type {(keyspace?: {core: "ordered" | "leaderless", level?: ?string}) => string[]} */
 export const levelsOf = (keyspace) => (keyspace
@@ -27,11 +30,13 @@ export function namedFirst(keyspaces) {
 /** @type {<T extends {name: string}>(fields: Fields, all: T[]) => T | undefined} */
 export function showKeyspaceField({ known, keyspace }, all) {
   const keyspaces = all.filter(({ name }) => mayUse(name));
-  if (keyspace.value === keyspace.defaultValue && !mayUse(keyspace.value)) {
-    keyspace.value = keyspace.defaultValue = firstUsableKeyspace() ?? keyspace.value;
+  if (!preset.has(keyspace) && firstUsableKeyspace()) {
+    preset.add(keyspace);
+    if (keyspace.value === keyspace.defaultValue && !mayUse(keyspace.value)) {
+      keyspace.value = firstUsableKeyspace();
+    }
   }
-  setOptions(known, namedFirst(keyspaces).map(({ name }) => [name, name]));
-  known.value = keyspace.value;
+  setOptions(known, namedFirst(keyspaces).map(({ name }) => [name, name]), keyspace.value);
   known.hidden = keyspaces.length === 0;
   keyspace.hidden = keyspaces.length > 0;
   return keyspaces.find(({ name }) => name === keyspace.value);

@@ -73,6 +73,7 @@ function linkAttributes(cluster, a, b) {
   const [tone, label] = linkState(cluster, a, b);
   return {
     class: `link ${tone}${id === selected ? " selected" : ""}`, "data-link": id,
+    "data-subject": id,
     "aria-label": `Link between nodes ${a} and ${b}: ${label}`,
     ...(offersFaults(cluster) && { role: "button", tabindex: 0 }),
   };
@@ -176,7 +177,8 @@ function isolationButton(cluster, { id }) {
   const [name, faults] = isIsolated(cluster, id) ? ["Reconnect", [`heal ${id} *`]]
     : ["Isolate", cuts];
   return html("button", {
-    type: "button", "data-faults": faults.join(), "aria-label": `${name} node ${id}`,
+    type: "button", "data-subject": id, "data-faults": faults.join(),
+    "aria-label": `${name} node ${id}`,
   }, `${name} ${id}`);
 }
 

@@ -138,13 +138,11 @@ async function refresh() {
   return true;
 }
 
-// Returns after the first refresh, and continues until the node rejects the credentials.
+// Continues until the node rejects the credentials.
 async function poll() {
-  const isAccepted = (document.hidden && !main.hidden) || await refresh();
-  if (isAccepted) {
+  if ((document.hidden && !main.hidden) || await refresh()) {
     setTimeout(poll, POLL_MS);
   }
-  return isAccepted;
 }
 
 bindDocuments();
@@ -156,6 +154,6 @@ bindAdvice();
 bindInspector(refreshKeys);
 bindBrowser();
 bindRates();
-bindPolicies();
+bindPolicies(restartPollers);
 bindTabs(restartPollers);
 bindSession({ start: poll, finish: stopExperiment });

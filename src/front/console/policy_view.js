@@ -25,13 +25,15 @@ let cluster = null;
 let nodeDefault = null;  // for ordered keyspaces without a level; null until it is requested
 /** @type {Map<string, object>} */
 const changes = new Map();  // identifies the latest change of each kind
+/** @type {() => void} */
+let onChange;
 
 /** @type {(level?: string) => HTMLElement} */
 const levelCell = (level) => html("td", level ?? html("span.absent", "that of the keyspace"));
 /** @type {(action: string, subject: string, needs: string, data: Attributes) => HTMLElement} */
 const rowButton = (action, subject, needs, data) => html("button", {
   type: "button", "aria-label": `${action} ${subject}`, "data-action": action, "data-needs": needs,
-  ...data,
+  "data-subject": JSON.stringify(data), ...data,
 }, action);
 /** @type {(id: string, levels: string[]) => void} */
 const suggest = (id, levels) => render(byId(id), levels.map((value) => html("option", { value })));
@@ -40,7 +42,7 @@ function showForms() {
   const chosen = showKeyspaceField(keyspaceFields, keyspaces);
   SETTINGS.forEach((name) => { keyspaceFields[name].placeholder = String(chosen?.[name] ?? ""); });
   byId("quorum-fields").hidden = chosen?.core === "ordered";
-  suggest("keyspace-levels", ["default", ...levelsOf(chosen)]);
+  suggest("keyspace-levels", chosen?.level === "causal" ? [] : ["default", ...levelsOf(chosen)]);
   suggest("prefix-levels", levelsOf(showKeyspaceField(prefixFields, keyspaces)));
 }
 
@@ -183,9 +185,7 @@ async function change(kind, method, query, what) {
     showResult(kind, "warn", "Not confirmed.", what, " If the table shows this change, it is ",
       "committed, but some nodes may not apply it yet. ", html("small", describeError(error)));
   }
-  if (!byId("prefix-policies").hidden) {
-    pollers[kind].start();
-  }
+  onChange();
 }
 
 function changeKeyspace() {
@@ -252,7 +252,10 @@ export function setPolicyCluster(latest) {
   cluster = latest;
 }
 
-export function bindPolicies() {
+// `handle` is called after each attempt to change a level.
+/** @type {(handle: () => void) => void} */
+export function bindPolicies(handle) {
+  onChange = handle;
   showForms();
   suggest("user-levels", ["default", ...levelsOf()]);
   bindKeyspaceField(keyspaceFields, () => chooseKeyspace(keyspaceFields.keyspace.value));

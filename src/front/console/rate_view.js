@@ -1,7 +1,7 @@
 // The graphs of request rates and latencies, from the samples that this page's node keeps.
 
 import { describeError, poller } from "./api.js";
-import { byId, duration, html, render, setOptions } from "./dom.js";
+import { AT_LEAST, AT_MOST, byId, duration, html, render, setOptions } from "./dom.js";
 import { graph, linearScale, logScale } from "./graph.js";
 
 /** @import { ApiError } from "./api.js" */
@@ -44,20 +44,22 @@ function showGraphs() {
   });
   const rates = graph({
     title: "Rate", width, moments, scaleOf: linearScale,
+    bound: moments.at(-1)?.isIncomplete ? AT_LEAST : "",
     format: (value) => `${COMPACT.format(value)}/s`,
     series: ["read", "write"].map((kind) =>
       ({ label: `${kind}s`, values: valuesOf(`${kind}s_per_sec`, (a, b) => a + b) })),
   });
   const latencies = ["Read", "Write"].map((kind) => graph({
-    title: `${kind} latency`, width, moments, scaleOf: logScale, format: duration,
+    title: `${kind} latency`, width, moments, scaleOf: logScale, format: duration, bound: AT_MOST,
     series: ["p50", "p99"].map((label) => ({
       label, values: valuesOf(`${kind.toLowerCase()}_${label}_usec`, (a, b) => Math.max(a, b)),
     })),
   }));
   render(byId("graphs"), rates, latencies);
   render(byId("rate-note"), samples.length === 0 ? "There are no samples yet." : [
-    choice.value === "" && nodes.length > 1 &&
-      "Rates are totals; latencies are the slowest node's. ",
+    choice.value === "" && nodes.length > 1
+      ? "Rates are totals; latencies are upper bounds for the slowest node. "
+      : "Latencies are upper bounds. ",
     "Reads include those of the key browser. ",
     moments.some(({ isIncomplete }) => isIncomplete) &&
       "In shaded periods a node did not report."]);

@@ -1,16 +1,19 @@
 // Signing in and out. A page serves only one user: it is loaded anew for the next one, so no view
 // has to forget anything.
 
-import { onRejection, setLogin } from "./api.js";
+import { fetchPermissions, onRejection, setLogin } from "./api.js";
 import { byId, fieldsOf, onSubmit, render } from "./dom.js";
 import { openTab } from "./tabs.js";
 
+/** @import { ApiError } from "./api.js" */
 /**
  * @typedef {object} SessionHooks
- * @property {() => Promise<boolean>} start  returns false if the node rejects the credentials
+ * @property {() => void} start
  * @property {() => Promise<void>} finish  the user's last requests
  */
-/** @typedef {{reason: string, isOptional?: boolean}} LoginForm */
+/** @typedef {{reason: string, isRequired?: boolean}} LoginForm */
+
+const LOGIN_REQUIRED = "This cluster requires a login.";
 
 /** @type {SessionHooks} */
 let hooks;
@@ -18,16 +21,18 @@ let hooks;
 let user = null;
 /** @type {"login" | "active" | "ended"} */
 let phase = "login";
+let isRequired = false;  // the node has rejected a request without credentials
 
 export const isSignedIn = () => user !== null;
 export const offerLogin = () => { byId("account").hidden = false; };
 
-/** @type {(form: LoginForm) => void} */
-function showLogin({ reason, isOptional }) {
+/** @type {(reason: string, isWaiting?: boolean) => void} */
+function showLogin(reason, isWaiting = false) {
   byId("health").className = "badge warn";
   render(byId("health"), "signed out");
   render(byId("login-reason"), reason);
-  byId("login-cancel").hidden = !isOptional;
+  byId("login").querySelectorAll("button").forEach((button) => { button.disabled = isWaiting; });
+  byId("login-cancel").hidden = isRequired;
   byId("login").hidden = false;
 }
 
@@ -46,39 +51,49 @@ async function end(form) {
   location.reload();
 }
 
+// Sends the credentials once, and keeps them only if the node accepts them, because each rejection
+// prolongs the delay of logins. Without credentials, the page also starts while its node is down.
 /** @type {(name: ?string, password?: string) => Promise<void>} */
 async function begin(name, password) {
-  user = name;
   setLogin(name, password);
-  byId("login").hidden = true;
-  onRejection(({ message }) => {
-    const form = { reason: name === null ? "This cluster requires a login." : message };
-    return phase === "login" ? showLogin(form) : end(form);
-  });
-  if (await hooks.start()) {
-    phase = "active";
-    render(byId("account"), name === null ? "Sign in" : `Sign out ${name}`);
-    if (name !== null) {
-      offerLogin();
-    }
+  /** @type {?ApiError} */
+  const error = await fetchPermissions().then(/** @returns {null} */ () => null, (one) => one);
+  if (error && (name !== null || error.status === 401)) {
+    setLogin(null);
+    isRequired ||= name === null;
+    return showLogin(name === null ? LOGIN_REQUIRED : error.message);
   }
+  [user, phase] = [name, "active"];
+  byId("login").hidden = true;
+  if (isSignedIn()) {
+    render(byId("account"), `Sign out ${name}`);
+    offerLogin();
+  }
+  hooks.start();
 }
 
 /** @type {(given: SessionHooks) => void} */
 export function bindSession(given) {
   hooks = given;
+  onRejection(({ message }) =>
+    end(isSignedIn() ? { reason: message } : { reason: LOGIN_REQUIRED, isRequired: true }));
   onSubmit("login", () => {
     const fields = fieldsOf("login");
+    showLogin("Signing in…", true);
     begin(fields.user.value, fields.password.value);
     fields.password.value = "";
   });
-  byId("login-cancel").addEventListener("click", () => begin(null));
-  byId("account").addEventListener("click",
-    () => end(isSignedIn() ? null : { reason: "", isOptional: true }));
+  byId("login-cancel").addEventListener("click", () => {
+    showLogin("", true);
+    begin(null);
+  });
+  byId("account").addEventListener("click", () => end(isSignedIn() ? null : { reason: "" }));
+  /** @type {?LoginForm} */
   const form = history.state;
   history.replaceState(null, "");
   if (form) {
-    showLogin(form);
+    isRequired = Boolean(form.isRequired);
+    showLogin(form.reason);
   } else {
     begin(null);
   }

@@ -1,7 +1,7 @@
 // The staleness meter: one row for each replica, in one table for each ordered keyspace. Leaderless
 // keyspaces lag by their links, so those with the same replicas share a table.
 
-import { byId, duration, durations, html, render, svg, table } from "./dom.js";
+import { AT_MOST, byId, duration, durations, html, render, svg, table } from "./dom.js";
 
 const SLOW_USEC = 100000;
 const MAX_NAMED_SOURCES = 2;
@@ -48,7 +48,7 @@ function replicaRows(cluster, replica, readings) {
   return [
     html(`tr.${tone}`, { "data-replica": replica },
       html("td", `node\u00a0${replica}`), html("td.gauge", bar(usec)),
-      html("td.now", isCurrent ? "" : "≤\u00a0", duration(usec)), html("td.writes", writes)),
+      html("td.now", isCurrent ? "" : AT_MOST, duration(usec)), html("td.writes", writes)),
     html("tr.why", html("td"), html("td", { colspan: 3 }, explain(cluster, readings)))];
 }
 

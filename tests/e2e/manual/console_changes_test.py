@@ -46,11 +46,14 @@ class Changes(ConsoleTest):
         self.expect("#health", "healthy")
         self.assertEqual(client.ask("KV.AT", "all", "PEXPIRETIME", "session"), FAR_FUTURE)
 
-    def test_a_write_asks_if_a_replica_does_not_answer(self):
+    def test_a_write_asks_only_if_no_majority_answers(self):
+        self.client("fast").ask("KV.AT", "all", "SET", "k", "old", "PXAT", FAR_FUTURE)
         self.cluster.kill(3)
         self.open(health="degraded")
-        self.fill(known="fast", key="k", value="v")
-        self.answer("#write", r"node 3 did not answer. Whatever it holds will be lost\.", False)
+        for keyspace in ("main", "fast"):
+            self.request("#write", "OK", known=keyspace, key="k", value="v")
+        self.assertEqual(self.client("fast").ask("PEXPIRETIME", "k"), FAR_FUTURE)
+        self.fill(key="other")
         self.cluster.kill(2)
         self.expect("#health", "unavailable")
         self.answer("#write", "nodes 2, 3 did not answer.*so will its TTL", True)
@@ -65,6 +68,28 @@ class Changes(ConsoleTest):
         self.find("#key-form [name=key]").send_keys("2")
         self.assertEqual(self.texts("#replicas, #agreement"), ["", ""])
         self.request("#delete", "no such key")
+
+    def test_the_empty_key_is_read_written_and_deleted(self):
+        self.cluster.ask(1, "SET", "", "nameless")
+        self.open(tab="keys")
+        self.click("#key-list button")
+        self.expect("#replicas .value", "nameless")
+        self.request("#read", "OK")
+        self.expect("#receipts li:first-child", '^Read "" in main.*nameless')
+        self.shoot("empty-key")
+        self.request("#write", "OK", value="new")
+        self.assertEqual(self.cluster.ask(1, "GET", ""), "new")
+        self.answer("#delete", 'Delete the key "" in main', True)
+        self.expect("#key-list code")
+
+    def test_a_form_keeps_a_keyspace_that_is_dropped(self):
+        self.open(tab="keys")
+        self.fill(known="fast", key="k", value="v")
+        self.cluster.ask(1, "KV.KEYSPACE", "DROP", "fast")
+        self.expect("#key-form option:checked", r"^fast \(not listed\)$")
+        self.request("#read", "failed")
+        self.expect("#receipts li:first-child", "^Read k in fast.*NOKEYSPACE")
+        self.shoot("dropped-keyspace")
 
     def test_an_expired_leaderless_key_shows_no_value(self):
         self.client("fast").ask("KV.AT", "all", "SET", "k", "gone", "PX", 1)
@@ -87,7 +112,7 @@ class Changes(ConsoleTest):
         self.expect("#prefixes-list tbody tr", "^mainb:")
         self.assertEqual(self.driver.execute_script("return window.asked.length"), 1)
 
-    def test_causal_is_offered_only_for_a_causal_keyspace(self):
+    def test_causal_is_offered_only_for_a_causal_keyspace_and_cannot_be_removed(self):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "posts", "level=causal")
         self.open()
         for tab, form, options in (("cluster", "#inspector", "#request-form [name=level]"),
@@ -98,6 +123,9 @@ class Changes(ConsoleTest):
             self.expect(f"{options} [value=causal]", "")
             self.fill(form, known="fast")
             self.expect(f"{options} :is([value=causal], [value=quorum])", "")
+        self.fill("#keyspaces-form", known="posts", level="default\n")
+        self.expect("#keyspaces-result", "^Nothing changed. LEVEL .*cannot add or remove causality")
+        self.shoot("causal")
 
 
 if __name__ == "__main__":

@@ -44,6 +44,10 @@ class Experiments(ConsoleTest):
         self.steps('^"new"')
         self.click("[data-action=end]")
         self.assert_healed()
+        self.click("#tabs [data-tab=keys]")
+        self.expect("#request-form option:checked", "^node 1$", "^default$")
+        self.request("#read", "OK")
+        self.expect("#receipts li:first-child", "through node 1.*source keyspace")
 
     def test_a_conflict(self):
         self.begin("conflict")
@@ -54,6 +58,8 @@ class Experiments(ConsoleTest):
         self.expect("#conflicts .value", "tea")
         self.expect("#receipts li:first-child .meaning", "^Node 1 compared 3 replicas")
         self.shoot("experiment-conflict-resolved")
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#advice .answer", "^There is nothing to report")
 
     def test_a_lost_majority(self):
         self.begin("lost-majority")

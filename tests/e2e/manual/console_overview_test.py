@@ -2,6 +2,7 @@
 # Test group: processes
 
 import re
+import shlex
 import unittest
 
 from console_harness import MARKUP, ConsoleTest
@@ -40,6 +41,7 @@ class Overview(ConsoleTest):
         self.expect_the_servers_report("degraded")
         self.expect("#member-list [data-node='3'] .badge", "down")
         self.expect("#totals .warn", "^Under-replicated[1-9]")
+        self.expect("#totals", r"Requests≥.*Errors≥.*Memory≥.*Disk free≥")
         self.expect("#event-list", "alarm [^.]*3")
         self.cluster.kill(2)
         self.expect_the_servers_report("unavailable")
@@ -55,9 +57,20 @@ class Overview(ConsoleTest):
         self.cluster.kill(2)
         self.cluster.kill(3)
         for node, kind in ((2, "majority-lost"), (3, "zone-down")):
-            self.expect(f"#problems [data-kind={kind}] .remedy", f"kvorum cluster restart {node}")
-            run("cluster", "restart", node, "--data", self.cluster.data)
+            command = f"kvorum cluster restart {node} --data {self.cluster.data}"
+            self.expect(f"#problems [data-kind={kind}] .remedy", re.escape(command))
+            self.assertIn(f"`{command}`",
+                          run("status", "--data", self.cluster.data, check=False).stdout)
+            self.shoot("overview-remedy")
+            run(*shlex.split(command)[1:])
         self.expect("#health", "healthy")
+
+    def test_it_names_the_policy_that_tolerates_no_failure(self):
+        self.cluster.ask(1, "KV.POLICY", "SET", "fast", "secret:", "r=3")
+        self.open(tab=None)
+        self.expect("#verdict", "no more node failures: keyspace 'fast' needs 3 of 3 nodes for a "
+                    r"policy's level r=3\.$")
+        self.shoot("overview-policy")
 
     def test_isolated_nodes_are_not_reported_as_dead(self):
         self.open(tab=None)
@@ -73,7 +86,7 @@ class Overview(ConsoleTest):
         self.cluster.kill(3)
         self.cluster.ask(2, "KV.FAULT", "cut", 2, "*")
         self.expect("#problems .remedy", "Run KV.FAULT heal",
-                    "^[^2]*Start node 3, [^2]*cluster restart 3[^2]*$")
+                    f"^[^2]*Start node 3, [^2]*cluster restart 3 --data {self.cluster.data} [^2]*$")
 
     def test_a_page_without_access_to_the_other_nodes_knows_whom_it_has_isolated(self):
         self.open()

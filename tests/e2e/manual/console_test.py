@@ -378,6 +378,9 @@ class Console(ConsoleTest):
         self.click("#advice .suggestion button")
         self.click("#prefixes-form .primary")
         self.expect("#prefixes-list tbody tr", "mainpage:bounded:1")
+        self.expect("#advice .answer", "^Keep the current levels")
+        self.expect("#advice .suggestion button")
+        self.assertNotIn("try:", run("advise", "-p", self.cluster.port(1)).stdout)
         self.assertFalse(self.find("#account").is_displayed(), "the cluster has no users")
 
     def test_the_advisor_warns_of_locks_that_are_read_at_a_weak_level(self):
@@ -442,6 +445,19 @@ class Console(ConsoleTest):
         self.expect("#limit-list tbody tr", r"^cache.* of 8\sMiB.*noeviction0$",
                     r"^Shared limit.* of 64\sMiB", "^main.*of the shared limit")
         self.shoot("load")
+
+    def test_the_graphs_show_the_latency_of_slow_links_as_a_close_bound(self):
+        leader = self.cluster.leader()
+        self.open(leader, tab="load")
+        self.cluster.ask(leader, "KV.FAULT", "delay", leader, "*", "60ms")
+
+        # A busy machine can only add to single readings.
+        def shows_the_round_trip():
+            self.cluster.ask(leader, "SET", "k", "v")
+            legend = "".join(self.texts(".graph:last-child .legend.series0"))
+            return re.fullmatch(r"p50 ≤\s1[3-6]0\sms", legend)
+        wait_for(shows_the_round_trip, "a little over 120 ms")
+        self.shoot("latency")
 
     def test_it_says_when_a_node_is_down_and_recovers(self):
         self.open()

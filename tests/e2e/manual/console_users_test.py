@@ -10,6 +10,8 @@ from console_harness import ConsoleTest
 
 from security.tls_test import PASSWORD, Closed
 
+GUESSES = 10  # after so many, a login has the longest delay
+
 
 class Users(ConsoleTest):
     def add_user(self, name, *rules):
@@ -56,9 +58,46 @@ class Users(ConsoleTest):
         self.open()
         self.click("#account")
         self.expect("#health", "signed out")
+        self.fill("#login", user="ann", password="wrong\n")
+        self.expect("#login-reason", "invalid")
         self.shoot("login-optional")
         self.click("#login-cancel")
         self.expect("#health", "healthy")
+
+    def test_at_the_longest_login_delay_a_wrong_password_is_sent_once_and_a_right_one_works(self):
+        self.add_user("ann", "~*", "+@all")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", ">pw")
+        guessers = [self.enterContext(self.cluster.connect(1)) for _ in range(GUESSES)]
+        for guesser in guessers:
+            guesser.send("AUTH", "ann", "old")
+        for guesser in guessers:
+            self.assertIn("WRONGPASS", str(guesser.read()))
+        self.open(health="signed out")
+        self.fill("#login", user="ann", password="wrong\n")
+        self.expect("#login-reason", "Signing in")
+        self.expect("#login-reason", "invalid")
+        self.assertEqual(self.visible("#account, #login button, #notices p"), ["Sign in"])
+        self.sign_in("ann", "pw")
+        self.request("#write", "OK", key="k", value="v")
+        self.expect("#notices", "^$")
+        guessers[0].ask("AUTH", "pw")
+        (denial,) = guessers[0].ask("ACL", "LOG")
+        self.assertEqual(denial[:2], ["count", GUESSES + 1])
+
+    def test_the_level_of_a_deleted_user_goes_to_no_other(self):
+        for name in ("ann", "bob"):
+            self.add_user(name)
+        self.open(tab="policies")
+        self.click("#users-list [data-user=ann]")
+        self.fill("#users-form", level="prefix")
+        self.driver.execute_script("arguments[0].focus()", self.find("[data-user=ann]"))
+        self.cluster.ask(1, "ACL", "DELUSER", "ann")
+        self.expect("#users-form option:checked", r"^ann \(not listed\)$")
+        self.expect("#users-list :focus")
+        self.click("#users-form .primary")
+        self.expect("#users-result", "^Nothing changed. NOTFOUND no such user")
+        self.shoot("deleted-user")
+        self.assertNotIn("level=", str(self.cluster.ask(1, "ACL", "LIST")))
 
     def test_a_deleted_user_gets_the_sign_in_form(self):
         self.cluster.ask(1, "SET", "secret", "v")
