@@ -143,7 +143,9 @@ class Causes(StatusTest):
         self.cluster.kill(2)
         self.cluster.kill(3)
         health = self.wait_for_problems("majority-lost")
-        self.assertEqual(json.loads(self.http("/v1/health"))["problems"][0], health["problems"][0])
+        local = run("status", "--json", "--data", self.cluster.data, check=False).stdout
+        self.assertEqual(json.loads(self.http("/v1/health"))["problems"][0],
+                         json.loads(local)["problems"][0])
         self.assertRegex(self.http("/metrics"), r"kvorum_data_available{.*} 0\n")
         wait_for(lambda: health["problems"][0]["cause"] in self.http("/v1/events"), "the event")
 
