@@ -67,8 +67,6 @@ const CatalogLayout& catalog_layout() {
 
 constexpr ByteView kAllKeys = "*";
 
-constexpr ByteView kSortDenied = "option of SORT denied due to insufficient ACL permissions.";
-
 // SORT also writes the key after STORE, and reads any key that a pattern expands to. In old
 // scripts, the value of an option counts as an option too.
 Denial denied_by_sort(const access::Selector& selector, std::span<const ByteView> args,
@@ -266,13 +264,11 @@ std::string denial_text(const Denial& denial, ByteView user, bool names_object) 
 
 Error denial_error(const Denial& denial, ByteView user, ByteView context) {
   if (!denial.sort_option.empty()) {
-    return {ErrorCode::kGeneric, fmt::format("{} {}", denial.sort_option, kSortDenied)};
+    return {ErrorCode::kGeneric,
+            fmt::format("{} option of SORT denied due to insufficient ACL permissions.",
+                        denial.sort_option)};
   }
   return {ErrorCode::kNoPerm, fmt::format("{}{}", context, denial_text(denial, user, false))};
-}
-
-bool is_denial(const Error& error) {
-  return error.code == ErrorCode::kNoPerm || error.detail.ends_with(kSortDenied);
 }
 
 }  // namespace kvorum::node

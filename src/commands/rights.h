@@ -52,6 +52,5 @@ Denial judge(const access::User& user, const Parsed& parsed, std::span<const Byt
 std::string denial_text(const Denial& denial, ByteView user, bool names_object);
 // The reply to a denied request. `context` precedes the text of a NOPERM error.
 Error denial_error(const Denial& denial, ByteView user, ByteView context = {});
-bool is_denial(const Error& error);
 
 }  // namespace kvorum::node

@@ -156,16 +156,9 @@ Result<bool> check_by_queuing(const client::Endpoint& endpoint, std::uint64_t da
     if (!trial) {
       return false;
     }
-    bool has_transactions = true;
-    trial->send(std::vector<ByteView>(sample.begin(), sample.end()), [&](const wire::Reply& reply) {
-      has_transactions = !reply.text.starts_with("ERR transactions are not available");
-    });
-    if (const auto queued = trial->drain();
-        !queued && queued.error().detail.find("replied: NOPERM") != std::string::npos) {
+    trial->send(std::vector<ByteView>(sample.begin(), sample.end()), [](const wire::Reply&) {});
+    if (const auto queued = trial->drain(); !queued && queued.error().code == ErrorCode::kNoPerm) {
       return std::unexpected(queued.error());
-    }
-    if (!has_transactions) {
-      return false;
     }
   }
   return true;
@@ -196,8 +189,9 @@ Result<bool> check_by_dry_run(const client::Endpoint& endpoint, std::uint64_t da
 
 // MULTI comes first, because few users may run ACL DRYRUN, and each denial is logged.
 Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t database,
-                               const SampleRequests& samples, Console& console) {
-  auto is_checked = check_by_queuing(endpoint, database, samples);
+                               const SampleRequests& samples, const Destination& to) {
+  const bool has_transactions = !to.info.strings_only.contains(database);
+  auto is_checked = has_transactions ? check_by_queuing(endpoint, database, samples) : false;
   if (is_checked && !*is_checked) {
     is_checked = check_by_dry_run(endpoint, database, samples);
   }
@@ -206,7 +200,7 @@ Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t d
     for (const auto& [command, sample] : samples) {
       commands += (commands.empty() ? "" : ", ") + command;
     }
-    console.print(
+    to.console.print(
         fmt::format("warning: without MULTI or ACL DRYRUN, the import cannot check its permissions "
                     "before it deletes the destination's keys. It needs {}.",
                     commands));
@@ -269,7 +263,7 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
         plan.awaits_release_ =
             options.replaces && !fits_beside_present_keys(plan.source_, *capacity);
         return options.replaces && capacity->keys > 0
-                   ? check_permissions(options.endpoint, database, samples, to.console)
+                   ? check_permissions(options.endpoint, database, samples, to)
                    : Result<void>();
       })
       .and_then([&to] { return to.console.check_interrupted(); })

@@ -16,9 +16,6 @@ inline constexpr ByteView kMissingWritesMarker = "writes of node ";
 // At the start of ERR: KV.MEMBERS CANSTOP got an unknown ID, which follows it.
 inline constexpr ByteView kUnknownNodeMarker = "there is no node ";
 
-// In REFUSED: KV.MEMBERS REMOVE needs this option.
-inline constexpr ByteView kIgnoreZonesMarker = "IGNOREZONES";
-
 // In REFUSED: KV.MEMBERS REMOVE needs FORCE.
 inline constexpr ByteView kNeedsForceMarker =
     "Removing it now loses the writes to leaderless keyspaces that no other node has";

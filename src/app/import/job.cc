@@ -34,19 +34,18 @@ constexpr const char* kPostponementNotice =
 
 // A repetition alone would stop at the same limit.
 ByteView advice_after(const Error& error) {
-  const auto is_reply = [&error](ByteView code) {
-    return error.detail.find(fmt::format("replied: {} ", code)) != std::string::npos;
-  };
+  using enum ErrorCode;
   if (error.code == kOtherHistory) {
     return "This copy may now be the only one. If the source's present data is right, run the "
            "import again with --replace, which deletes the copy.";
   }
-  if (is_reply("OOM") || is_reply("DISKFULL") || is_reply("EXECABORT")) {
+  if (error.code == kOom || error.code == kDiskFull || error.code == kExecAbort) {
     return "Make room, and then run the import again with --replace.";
   }
-  return is_reply("BUSY") || is_reply("NOPERM") ? "Check the user's permissions and quotas, and "
-                                                  "then run the import again with --replace."
-                                                : kStartOver;
+  return error.code == kBusy || error.code == kNoPerm
+             ? "Check the user's permissions and quotas, and then run the import again with "
+               "--replace."
+             : kStartOver;
 }
 
 bool has_commands(const Part& part) {

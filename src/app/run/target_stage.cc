@@ -10,6 +10,7 @@
 
 #include "app/common/local_cluster/cluster_run.h"
 #include "client/endpoint.h"
+#include "client/error_reply.h"
 #include "health/decode.h"
 #include "lab/applications/application.h"
 #include "lab/runner/play.h"
@@ -230,8 +231,8 @@ Result<wire::Reply> TargetStage::ask_node(NodeId id, const std::vector<std::stri
   const std::vector<ByteView> views(words.begin(), words.end());
   auto reply = node(id).client.call(views, repeat);
   if (reply && reply->is_error()) {
-    return fail(ErrorCode::kGeneric, "{} at {}: {}", words.front(),
-                to_string(endpoints_[id.value() - 1]), reply->text);
+    return fail(client::error_code_among(*reply, {ErrorCode::kWrongType}), "{} at {}: {}",
+                words.front(), to_string(endpoints_[id.value() - 1]), reply->text);
   }
   return reply;
 }
@@ -356,7 +357,7 @@ Result<wire::Reply> TargetStage::search(const std::string& key) {
   std::vector<wire::Reply> copies;
   for (const auto id : running()) {
     auto held = ask_node(id, {"GET", key}, client::Repeat::kHarmless);
-    if (!held && held.error().detail.find("WRONGTYPE") != std::string::npos) {  // a cart
+    if (!held && held.error().code == ErrorCode::kWrongType) {  // a cart
       held = ask_node(id, {"SMEMBERS", key}, client::Repeat::kHarmless);
     }
     std::vector<wire::Reply> copy = {integer(id.value())};

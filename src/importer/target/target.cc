@@ -265,8 +265,10 @@ void Target::receive_one() {
     status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
   } else if (reply->is_error() && !cannot_merge && !is_feed_refusal(*reply) &&
              !concerns_only_its_command(reply->text)) {
-    status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(endpoint()),
-                   client::explain_error(*reply));
+    using enum ErrorCode;
+    status_ =
+        fail(client::error_code_among(*reply, {kOom, kDiskFull, kExecAbort, kBusy, kNoPerm}, kIo),
+             "the target {} replied: {}", to_string(endpoint()), client::explain_error(*reply));
   } else {
     awaited_.front().on_reply(*reply);
     awaited_bytes_ -= awaited_.front().bytes;

@@ -102,11 +102,10 @@ void OnceRefusals::name_known_refusal(Command& command, std::optional<PartitionI
 }
 
 bool OnceRefusals::may_log(const Session& session, Args once, const Error& error) const {
-  const bool is_verdict =
-      error.code == ErrorCode::kOom || is_denial(error) || error.code == ErrorCode::kTooLong ||
-      error.code == ErrorCode::kExecAbort || error.code == ErrorCode::kCrossSlot;
+  using enum ErrorCode;
+  constexpr ErrorCode kVerdicts[] = {kOom, kNoPerm, kTooLong, kExecAbort, kCrossSlot};
   const Parsed outer{Handler::kKvOnce, {}, &cmd::spec_of(Handler::kKvOnce)};
-  return is_verdict &&
+  return std::ranges::contains(kVerdicts, error.code) &&
          judge(*session.login.user, outer, once, {deps_.keyspaces.table(), session.keyspace})
                  .reason == Denial::Reason::kNone;
 }

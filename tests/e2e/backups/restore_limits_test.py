@@ -180,6 +180,11 @@ class Refusals(RestoreTest):
         self.assertRegex(self.run_as_shop(), "NOPERM.*Nothing was written")
         self.assertEqual(self.client.ask("KEYS", "*"), ["later"])
 
+    def test_a_denial_during_the_import_points_to_the_permissions(self):
+        self.client.ask("FLUSHDB")
+        self.client.ask("ACL", "SETUSER", "shop", "on", ">pw", "~*", "+@all", "-set")
+        self.assertRegex(self.run_as_shop(), "NOPERM.*Check the user's permissions")
+
     def test_a_user_without_transactions_is_checked_or_warned(self):
         self.client.ask("ACL", "SETUSER", "shop", "on", ">pw", "~*", "+@all", "-multi", "-set")
         self.assertRegex(self.run_as_shop(), "NOPERM.*Nothing was written")

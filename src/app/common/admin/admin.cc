@@ -42,12 +42,9 @@ Error error_of_reply(const wire::Reply& reply) {
   }
   ByteView detail = reply.text;
   const auto code = take_until(detail, ' ');
-  if (client::has_error_code(reply, ErrorCode::kNoPerm)) {
-    return {ErrorCode::kNoPerm, std::string(detail)};
-  }
-  return {std::ranges::count(kTransientErrors, code) > 0       ? ErrorCode::kBusy
-          : client::has_error_code(reply, ErrorCode::kRefused) ? ErrorCode::kRefused
-                                                               : ErrorCode::kGeneric,
+  return {std::ranges::contains(kTransientErrors, code)
+              ? ErrorCode::kBusy
+              : client::error_code_among(reply, {ErrorCode::kNoPerm, ErrorCode::kRefused}),
           std::string(detail)};
 }
 
@@ -197,8 +194,7 @@ Result<void> Admin::remove(NodeId node, bool force, bool ignore_zones) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
   // Only when it is needed, so that the warning is true.
-  if (ignore_zones && !removed &&
-      removed.error().detail.find(kIgnoreZonesMarker) != std::string::npos) {
+  if (ignore_zones && !removed && removed.error().code == ErrorCode::kRefused) {
     args.emplace_back("IGNOREZONES");
     removed = call(args);
     if (removed) {

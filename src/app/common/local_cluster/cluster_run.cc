@@ -49,8 +49,7 @@ Result<std::string> ask_node_within(const NodeConfig& node, const std::vector<By
                          .connect_timeout = kConnectTimeout,
                          .request_timeout = timeout});
   return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
-    const auto code = client::has_error_code(reply, ErrorCode::kNoAuth) ? ErrorCode::kNoAuth
-                                                                        : ErrorCode::kGeneric;
+    const auto code = client::error_code_among(reply, {ErrorCode::kNoAuth, ErrorCode::kNoPerm});
     return reply.is_error() ? fail(code, "{}", reply.text) : Result<std::string>(reply.text);
   });
 }
@@ -68,7 +67,7 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   }
   if (readiness == Readiness::kServesAllKeyspaces) {
     const auto info = ask_node(node, {"INFO", "health"});
-    if (!info && info.error().detail.starts_with("NOPERM")) {
+    if (!info && info.error().code == ErrorCode::kNoPerm) {
       return true;  // this user cannot know more than kServes has shown
     }
     return info.transform([](const std::string& text) {
@@ -191,7 +190,8 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
     }
     if (!ready && is_login_failure(ready.error())) {
       rejected_since = std::min(rejected_since, Clock::now());
-    } else if (ready || ready.error().code == ErrorCode::kGeneric) {
+    } else if (ready || ready.error().code == ErrorCode::kGeneric ||
+               ready.error().code == ErrorCode::kNoPerm) {
       // Not after a timeout: the node delays logins that keep failing.
       rejected_since = Clock::time_point::max();
     }

@@ -198,8 +198,8 @@ Result<void> check_zones_remain(const KeyspaceTable& table, const MemberList& be
         table.members.in_state(MemberState::kActive).size() >= replicas) {
       return fail(ErrorCode::kRefused,
                   "the removal would leave {}; add a node in its zone first, or use --ignore-zones "
-                  "({})",
-                  left.error().detail, kIgnoreZonesMarker);
+                  "(IGNOREZONES)",
+                  left.error().detail);
     }
   }
   return {};
