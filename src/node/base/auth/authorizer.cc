@@ -48,8 +48,9 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
                                                 "cluster it is served only on a loopback address");
   }
   // Founders that start with --peers read each other's member list and settings.
-  const bool asks_founder =
-      parsed.handler == Handler::kKvMembers && args.size() == 2 && !deps_.metadata.is_formed();
+  const bool asks_founder = parsed.handler == Handler::kKvMembers && args.size() == 2 &&
+                            !same_word(args[1], "CANCEL") && !deps_.metadata.is_formed();
+  // The users are unknown until the bootstrap, so only handlers with kNodeLocal can run before it.
   if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler) && !asks_founder) {
     return std::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
                                ? users_unknown()

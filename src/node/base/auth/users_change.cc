@@ -59,9 +59,6 @@ std::optional<Error> UsersChange::cancel(Session& session) {
 }
 
 Result<access::Users> UsersChange::next_users() {
-  if (!deps_.metadata.is_formed()) {
-    return std::unexpected(deps_.health.not_formed());
-  }
   const auto words = unpack(words_);
   const auto args = std::span(words).subspan(2);
   auto users = users_.directory().applied();

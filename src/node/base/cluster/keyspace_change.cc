@@ -152,9 +152,6 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
 }
 
 Result<KeyspaceTable> KeyspaceChange::next_table() const {
-  if (!deps_.metadata.is_formed()) {
-    return std::unexpected(deps_.health.not_formed());
-  }
   auto table = deps_.metadata.keyspaces();
   ++table.version;
   const auto* found = table.find(ByteView(keyspace_.name));

@@ -37,9 +37,6 @@ class SettingsChange final : public MetadataChange {
         on_stored_(std::move(on_stored)) {}
 
   Result<void> start(Session& session, const Command&) override {
-    if (!deps_.metadata.is_formed()) {
-      return std::unexpected(deps_.health.not_formed());
-    }
     StoredSettings stored(deps_.meta.machine());
     auto merged = values_;
     merged.merge(stored.values);

@@ -5,9 +5,6 @@
 namespace kvorum::node {
 
 Result<void> MemberChange::start(Session& session, const Command&) {
-  if (!deps_.metadata.is_formed()) {
-    return std::unexpected(deps_.health.not_formed());
-  }
   auto view = observer_.view();
   view.health.broken_links = broken_links(view.up);
   auto table = deps_.metadata.keyspaces();

@@ -105,9 +105,6 @@ class StopCommand::SurveyRequest final : public PeerRequest {
         question_(std::move(question)) {}
 
   Result<void> start(Session& session, const Command&) override {
-    if (!cluster_.metadata.is_formed()) {
-      return std::unexpected(cluster_.health.not_formed());
-    }
     const auto& membership = cluster_.membership;
     for (const auto node : question_.nodes) {
       if (!membership.contains(node) && membership.list().find(node) == nullptr &&

@@ -24,9 +24,6 @@ Result<RequestPtr> ReplicasChange::make(const ClusterModule& cluster,
 }
 
 Result<void> ReplicasChange::start(Session& session, const Command&) {
-  if (!deps_.metadata.is_formed()) {
-    return std::unexpected(deps_.health.not_formed());
-  }
   const auto& known = deps_.metadata.keyspaces();
   const auto* keyspace = known.find(ByteView(keyspace_));
   if (keyspace == nullptr) {

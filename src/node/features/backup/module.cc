@@ -123,9 +123,6 @@ Result<void> BackupModule::start_sync(ConnId conn) {
 
 Result<void> BackupModule::start(ConnId conn, Backup::Format format, RdbRequest requested) {
   at_end_.erase(conn);
-  if (!deps_.cluster.metadata.is_formed()) {
-    return std::unexpected(deps_.cluster.health.not_formed());
-  }
   if (backup_ != nullptr) {
     return fail(ErrorCode::kBusy, "this node is already taking a backup");
   }

@@ -56,9 +56,6 @@ Result<void> check_remaining_nodes(const Keyspace& keyspace, const MemberList& l
 }  // namespace
 
 Result<void> PolicyChange::start(Session& session, const Command&) {
-  if (!deps_.metadata.is_formed()) {
-    return std::unexpected(deps_.health.not_formed());
-  }
   const auto args = unpack(arguments_);
   const auto& current = deps_.metadata.keyspaces();
   const auto* before = current.find(args[0]);

@@ -57,9 +57,6 @@ RequestPtr PolicyCommands::make_change(PolicyChange::Action action, Args args) c
 }
 
 void PolicyCommands::list(const Session& session, Args args, ReplyWriter& reply) const {
-  if (!cluster_.metadata.is_formed()) {
-    return reply.error(cluster_.health.not_formed());
-  }
   const auto& table = cluster_.metadata.keyspaces();
   const auto* only = args.size() > 2 ? table.find(args[2]) : nullptr;
   if (args.size() > 2 && only == nullptr) {

@@ -28,9 +28,16 @@ void start_apart(TestCluster& cluster, const std::vector<std::uint32_t>& ids) {
 TEST(Forming, WaitsForEveryNodeOfTheConfiguration) {
   TestCluster cluster(3);
   start_apart(cluster, {1, 2});
-  EXPECT_THAT(
-      cluster.ask(1, "SET k v"),
-      StartsWith("-LOADING the cluster is not bootstrapped yet: waiting for node 3 to connect"));
+  for (const auto* line :
+       {"SET k v", "SELECT 1", "ACL SETUSER u", "KV.KEYSPACE CREATE other", "KV.POLICY LIST",
+        "KV.KEYSPACE ALTER main replicas=3", "KV.KEYSPACE ALTER main level=eventual", "SYNC",
+        "KV.BACKUP START", "KV.MEMBERS REMOVE 3", "KV.MEMBERS CANCEL", "KV.MEMBERS CANSTOP 2"}) {
+    EXPECT_THAT(
+        cluster.ask(1, line),
+        StartsWith("-LOADING the cluster is not bootstrapped yet: waiting for node 3 to connect"))
+        << line;
+  }
+  EXPECT_THAT(cluster.ask(1, "CONFIG SET maxmemory 1gb"), StartsWith("-LOADING"));
   EXPECT_TRUE(cluster.run_until(
       [&] { return cluster.node(2).notes.find("--init --without 3") != std::string::npos; }));
   EXPECT_EQ(cluster.node(1).node->group(kMetaPartition)->term(), Term());
