@@ -24,6 +24,24 @@ class Refusal final : public Request {
   bool close_;
 };
 
+// Closes the connection once the requests ahead of it are answered. It never ends, so those behind
+// it have no effect, and their client can safely send them to another node.
+class Disconnection final : public DataRequest {
+ public:
+  explicit Disconnection(Sessions& sessions, const Terms& terms = {})
+      : DataRequest(Kind::kGate, Access::kNone, terms), sessions_(sessions) {
+    timeout = kNoTimeout;
+  }
+  bool ready(Session& session) override {
+    sessions_.connections().close_after_replies(session.id);
+    return false;
+  }
+  void reply(Session&) override {}
+
+ private:
+  Sessions& sessions_;
+};
+
 // Calls a function that writes the reply.
 class LocalReply final : public Request {
  public:

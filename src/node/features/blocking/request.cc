@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "kv/base/kept_reply.h"
+#include "node/base/session/immediate.h"
 #include "node/replication/ordered/streamed_reply.h"
 
 namespace kvorum::node {
@@ -35,22 +36,6 @@ class ConfirmedRead final : public OrderedRead {
     CHECK(started.has_value());
     terms_ = terms;
   }
-};
-
-// Never replies, so no request behind it starts.
-class Disconnection final : public DataRequest {
- public:
-  Disconnection(Sessions& sessions, const Terms& terms)
-      : DataRequest(Kind::kOther, Access::kNone, terms), sessions_(sessions) {}
-
-  bool ready(Session& session) override {
-    sessions_.connections().close_after_replies(session.id);
-    return false;
-  }
-  void reply(Session&) override { CHECK(false, "a request that is never ready replies"); }
-
- private:
-  Sessions& sessions_;
 };
 
 bool closes_connection(const Session& session, ErrorCode code) {

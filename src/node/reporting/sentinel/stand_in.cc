@@ -6,29 +6,13 @@
 
 #include "model/tool_name.h"
 #include "node/base/session/connection_state.h"
+#include "node/base/session/immediate.h"
 
 namespace kvorum::node {
 namespace {
 
 // A busy connection may be closed in the middle of a pipeline, so it first gets time to be idle.
 constexpr Duration kIdleWait = 3s;
-
-// Closes the connection once the requests ahead of it are answered. It never ends, so that those
-// behind it have no effect, and their client can safely send them to the next node.
-class CloseGate final : public Request {
- public:
-  explicit CloseGate(Connections& connections) : Request(Kind::kGate), connections_(connections) {
-    timeout = kNoTimeout;
-  }
-  bool ready(Session& session) override {
-    connections_.close_after_replies(session.id);
-    return false;
-  }
-  void reply(Session&) override {}
-
- private:
-  Connections& connections_;
-};
 
 // kvorum's tools, and others while they run administrative commands, as redis-cli --rdb does.
 bool is_operator_tool(const Session& session) {
@@ -101,7 +85,7 @@ void StandIn::close(Session& session, Instant& deadline) {
   } else if (deadline != Instant::max() && (first == nullptr || now >= deadline) &&
              !has_unsettled_state(session) && session.settings == 0 && !is_operator_tool(session)) {
     deadline = Instant::max();
-    pipeline_.enqueue(session, {std::make_unique<CloseGate>(sessions_.connections()), now}, {});
+    pipeline_.enqueue(session, {std::make_unique<Disconnection>(sessions_), now}, {});
   }
 }
 
