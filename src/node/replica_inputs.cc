@@ -140,7 +140,6 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
   }
   leaderless_.replica.moving(peer, since, cluster_.clock.now());
   cluster_.peer_health.on_transfer(peer);
-  failover_.on_transfer(peer);
   forwarding_.links.on_transfer(peer);
   backup_.on_transfer(peer, since);
 }

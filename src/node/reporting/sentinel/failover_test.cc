@@ -39,12 +39,13 @@ struct FailoverTest : ConfiguredCluster {
     cluster.membership.on_peer_up(hello(2), now().mono);
     cluster.membership.on_peer_up(hello(3), now().mono);
     meta.set(Primary::kKey, "1 2");
-    run(200ms);
+    run(kFirstAnswerTimeout);
   }
   void run(Duration time) {
     for (; time > 0s; time -= 100ms) {
       elapse(100ms);
       meta.commit_proposals();
+      exchange_probes();
       primary.refresh(NodeId(3));
       monitor.set_state(ready, departure.has_begun(), primary.epoch());
       monitor.send_due();
@@ -58,6 +59,12 @@ struct FailoverTest : ConfiguredCluster {
       pipeline.advance_woken();
       pipeline.cancel_overdue();
     }
+  }
+  void exchange_probes() {
+    for (const auto& [node, health] : peers) {
+      cluster.peer_health.on_round_trip(NodeId(node), 1ms);
+    }
+    cluster.peer_health.refresh();
   }
   void answer_heartbeats() {
     out.clear();
@@ -100,6 +107,34 @@ TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {
   ask_for_primary();
   run(100ms);
   EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])"));
+}
+
+TEST_F(FailoverTest, ASilentNodeIsDownAfterThreeElectionTimeouts) {
+  options.election_timeout = 1s;
+  peers.erase(2);
+  run(2900ms);
+  EXPECT_EQ(monitor.health(NodeId(2)), NodeHealth::kReady);
+  run(100ms);
+  EXPECT_EQ(monitor.health(NodeId(2)), NodeHealth::kDown);
+}
+
+TEST_F(FailoverTest, ANodeIsNotDownWhileALongMessageMoves) {
+  peers.erase(2);
+  for (int i = 0; i < 20; ++i) {
+    cluster.peer_health.on_transfer(NodeId(2));
+    run(100ms);
+  }
+  EXPECT_EQ(monitor.health(NodeId(2)), NodeHealth::kReady);
+}
+
+TEST_F(FailoverTest, ANodeThatAnswersAgainIsDownUntilItsNextHeartbeat) {
+  peers.erase(2);
+  run(1s);
+  cluster.peer_health.on_round_trip(NodeId(2), 1ms);
+  EXPECT_EQ(monitor.health(NodeId(2)), NodeHealth::kDown);
+  peers[2] = NodeHealth::kRecovering;
+  run(100ms);
+  EXPECT_EQ(monitor.health(NodeId(2)), NodeHealth::kRecovering);
 }
 
 // Each node is a zone: 1 is `us`, 2 is `eu` and 3 is `ap`. `m` has leaders=eu,us.

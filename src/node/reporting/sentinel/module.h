@@ -38,7 +38,6 @@ class FailoverModule {
   FailoverModule(const FailoverModule&) = delete;  // its parts refer to one another
 
   void on_message(const Query& query, const Heartbeat& heartbeat);
-  void on_transfer(NodeId peer) { monitor_.on_transfer(peer); }
   void on_metadata();
   void on_disconnect(ConnId conn);
   // Calls `done` when clients have had their chance to move, which may be at once.

@@ -24,20 +24,10 @@ void NodeMonitor::on_heartbeat(NodeId from, const Heartbeat& heartbeat) {
   if (!is_active() || !cluster_.membership.contains(from)) {
     return;
   }
-  const auto [peer, is_new] = peers_.try_emplace(from);
-  if (is_new || heartbeat.acknowledged != peer->second.last.acknowledged) {
-    peer->second.heard = runtime_.now().mono;
-  }
-  peer->second.last = heartbeat;
+  peers_[from] = heartbeat;
   own_.has_clients = own_.has_clients || heartbeat.has_clients;
   if (heartbeat.wants_reply) {
     send(from, false);
-  }
-}
-
-void NodeMonitor::on_transfer(NodeId peer) {
-  if (const auto found = peers_.find(peer); found != peers_.end()) {
-    found->second.heard = runtime_.now().mono;
   }
 }
 
@@ -72,7 +62,8 @@ void NodeMonitor::send_due() {
   const bool wants_reply = std::exchange(own_.wants_reply, false);
   for (const auto node : cluster_.membership.nodes()) {
     if (node != runtime_.self()) {
-      peers_.try_emplace(node, Peer{{}, now});
+      auto& last = peers_[node];
+      last.health = health(node);  // one that was down stays so until its next heartbeat
       send(node, wants_reply);
     }
   }
@@ -87,7 +78,7 @@ NodeHealth NodeMonitor::health(NodeId node) const {
   }
   const auto peer = peers_.find(node);
   // Without heartbeats, the state of the link is all that is known.
-  return peer == peers_.end() ? NodeHealth::kReady : peer->second.last.health;
+  return peer == peers_.end() ? NodeHealth::kReady : peer->second.health;
 }
 
 std::uint16_t NodeMonitor::sentinel_port(NodeId node) const {
@@ -95,7 +86,7 @@ std::uint16_t NodeMonitor::sentinel_port(NodeId node) const {
     return own_.sentinel_port;
   }
   const auto peer = peers_.find(node);
-  return peer == peers_.end() ? 0 : peer->second.last.sentinel_port;
+  return peer == peers_.end() ? 0 : peer->second.sentinel_port;
 }
 
 bool NodeMonitor::confirms(NodeId node, std::uint64_t round) const {
@@ -103,7 +94,7 @@ bool NodeMonitor::confirms(NodeId node, std::uint64_t round) const {
   if (peer == peers_.end()) {
     return node == runtime_.self();
   }
-  const auto& last = peer->second.last;
+  const auto& last = peer->second;
   return last.acknowledged >= round && last.acknowledged <= own_.sequence &&
          last.epoch == own_.epoch;
 }
@@ -118,15 +109,17 @@ bool NodeMonitor::is_isolated() const {
                              [this](NodeId node) { return !is_silent(node); });
 }
 
+// While the link is up, silent_for() begins only once the probes are overdue.
 bool NodeMonitor::is_silent(NodeId node) const {
-  const auto peer = peers_.find(node);
-  return peer != peers_.end() && runtime_.now().mono - peer->second.heard >= down_after();
+  const auto overdue = cluster_.membership.is_up(node) ? kProbeOverdue : Duration();
+  return !cluster_.peer_health.is_reachable(node) &&
+         cluster_.peer_health.silent_for(node) + overdue >= down_after();
 }
 
 void NodeMonitor::send(NodeId to, bool wants_reply) {
   if (cluster_.membership.is_up(to)) {
     auto heartbeat = own_;
-    heartbeat.acknowledged = peers_.at(to).last.sequence;
+    heartbeat.acknowledged = peers_.at(to).sequence;
     heartbeat.wants_reply = wants_reply;
     cluster_.queries.tell(make_query(runtime_.self(), to, heartbeat));
   }

@@ -1,5 +1,5 @@
-// Heartbeats between all nodes, from which each learns which of them can serve clients. Raft does
-// not provide that: followers do not hear each other. Runs only if some node has a Sentinel port.
+// Heartbeats in which the nodes report whether they can serve clients, and confirm the primary.
+// PeerHealth decides which nodes are silent. Runs only if some node has a Sentinel port.
 #pragma once
 
 #include <algorithm>
@@ -49,12 +49,10 @@ class NodeMonitor {
   bool is_active() const { return enabled_ && cluster_.metadata.is_formed(); }
   Duration interval() const { return 2 * runtime_.options().heartbeat; }
   Duration down_after() const {
-    return kSentinelDownTimeouts * runtime_.options().election_timeout;
+    return std::max(kSentinelDownTimeouts * runtime_.options().election_timeout, kProbeOverdue);
   }
 
   void on_heartbeat(NodeId from, const Heartbeat& heartbeat);
-  // A long message is in transit, and heartbeats wait behind it.
-  void on_transfer(NodeId peer);
   void on_client() { own_.has_clients = true; }
   void set_state(bool ready, bool stopping, std::uint64_t epoch);
   std::uint64_t next_round() const { return own_.sequence + 1; }
@@ -73,11 +71,6 @@ class NodeMonitor {
   bool is_isolated() const;
 
  private:
-  struct Peer {
-    Heartbeat last;
-    Instant heard;  // when it last acknowledged something new, so both directions worked
-  };
-
   bool is_silent(NodeId node) const;
   void send(NodeId to, bool wants_reply);
 
@@ -85,7 +78,7 @@ class NodeMonitor {
   ClusterModule& cluster_;
   bool enabled_;
   Heartbeat own_;
-  std::map<NodeId, Peer> peers_;
+  std::map<NodeId, Heartbeat> peers_;  // the last one of each
   Instant ready_at_ = runtime_.started();
   Timer send_{runtime_.timers()};
 };
