@@ -22,8 +22,6 @@ class Zipfian {
   explicit Zipfian(std::uint64_t items, double theta = kTheta);
 
   std::uint64_t next(Prng& prng) const;
-  // Of rank 0. That of rank r is this one by (r + 1)^theta.
-  double chance_of_first() const { return 1 / zeta_; }
 
  private:
   double items_;

@@ -26,16 +26,26 @@ std::vector<double> frequencies(std::uint64_t items, std::uint64_t seed) {
   return drawn;
 }
 
-double theory(const Zipfian& zipfian, std::size_t rank) {
-  return zipfian.chance_of_first() * std::pow(static_cast<double>(rank + 1), -Zipfian::kTheta);
+// The probability of each rank, by the definition of the distribution.
+std::vector<double> theory(std::uint64_t items) {
+  std::vector<double> shares(items);
+  double sum = 0;
+  for (std::size_t rank = 0; rank < items; ++rank) {
+    shares[rank] = std::pow(static_cast<double>(rank + 1), -Zipfian::kTheta);
+    sum += shares[rank];
+  }
+  for (auto& share : shares) {
+    share /= sum;
+  }
+  return shares;
 }
 
 TEST(Zipfian, FirstTwoRanksAreExact) {
   for (const std::uint64_t items : {2u, 3u, 1000u, 100'000u}) {
-    const Zipfian zipfian(items);
+    const auto shares = theory(items);
     const auto drawn = frequencies(items, items);
     for (std::size_t rank = 0; rank < 2; ++rank) {
-      const auto chance = theory(zipfian, rank);
+      const auto chance = shares[rank];
       const auto deviation = std::sqrt(chance * (1 - chance) / static_cast<double>(kDraws));
       EXPECT_NEAR(drawn[rank], chance, 5 * deviation) << items << " items, rank " << rank;
     }
@@ -44,7 +54,7 @@ TEST(Zipfian, FirstTwoRanksAreExact) {
 
 TEST(Zipfian, TheOthersFollowTheCurve) {
   for (const std::uint64_t items : {1000u, 100'000u}) {
-    const Zipfian zipfian(items);
+    const auto shares = theory(items);
     const auto drawn = frequencies(items, items);
     // The curve of Gray et al. is an approximation, at its worst near its begin.
     for (std::size_t from = 2; from < items; from *= 4) {
@@ -52,7 +62,7 @@ TEST(Zipfian, TheOthersFollowTheCurve) {
       double expected = 0;
       for (auto rank = from; rank < std::min<std::size_t>(4 * from, items); ++rank) {
         measured += drawn[rank];
-        expected += theory(zipfian, rank);
+        expected += shares[rank];
       }
       EXPECT_NEAR(measured / expected, 1, 0.12) << items << " items, from rank " << from;
     }

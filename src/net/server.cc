@@ -494,17 +494,8 @@ Result<std::unique_ptr<Server>> Server::create(ServerOptions options) {
   return server;
 }
 
-std::uint16_t Server::client_port() const { return impl_->clients(std::size_t{0}).port(); }
-std::uint16_t Server::front_port(std::size_t number) const {
-  return impl_->clients(number + 1).port();
-}
+std::uint16_t Server::client_port(std::size_t front) const { return impl_->clients(front).port(); }
 std::uint16_t Server::peer_port() const { return impl_->peers().port(); }
-
-void Server::set_peer_address(NodeId peer, Address address) {
-  auto* const link = impl_->link(peer);
-  CHECK(link != nullptr, "node {} is no peer", peer.value());
-  link->set_addresses({std::move(address)});
-}
 
 int Server::run(node::Node& node, node::Disk& disk) { return impl_->run(node, disk); }
 void Server::stop() { impl_->stop(); }

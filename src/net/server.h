@@ -101,13 +101,8 @@ class Server final : public node::Connections {
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  std::uint16_t client_port() const;
+  std::uint16_t client_port(std::size_t front = 0) const;  // ServerOptions::fronts count from 1
   std::uint16_t peer_port() const;
-  std::uint16_t front_port(std::size_t number) const;  // of ServerOptions::fronts
-
-  // Tells where a peer is reached, before run(): for tests, whose ports are not known before they
-  // are open.
-  void set_peer_address(NodeId peer, Address address);
 
   // Serves. 0: shut down cleanly; 1: the node reported a fatal error, which was logged. Call it
   // once.

@@ -164,6 +164,7 @@ void TestNode::drain(node::Output& out, Now now) {
   if (std::exchange(faults_changed_, false)) {
     out.fault_rules = faults_.rules();
   }
+  out.peers = std::exchange(routes_, std::nullopt);
   out.wake_at = wake_at_;
 }
 

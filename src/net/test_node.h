@@ -74,6 +74,8 @@ class TestNode final : public node::Node {
     }
   }
   bool is_late(Now) override { return false; }
+  // Of its only peer. The next drain() reports it.
+  void set_route(node::PeerRoute route) { routes_.emplace().push_back(std::move(route)); }
 
  private:
   struct Waiting {
@@ -94,6 +96,7 @@ class TestNode final : public node::Node {
   std::vector<Waiting> unfit_;  // until there is room
   std::map<node::ConnId, std::size_t> this_turn_;
   std::vector<Bytes> received_;
+  std::optional<std::vector<node::PeerRoute>> routes_;
   node::FaultTable faults_;
   bool faults_changed_ = false;
   std::map<NodeId, Incarnation> peers_;
@@ -141,6 +144,10 @@ class TestServer {
   Server& server() { return *server_; }
   std::uint16_t client_port() const { return server_->client_port(); }
   std::uint16_t peer_port() const { return server_->peer_port(); }
+  // Before start(), because a peer's port is not known until it is open.
+  void set_peer_address(NodeId peer, const std::string& host, std::uint16_t port) {
+    dynamic_cast<TestNode&>(*node_).set_route({peer, {{.host = host, .peer_port = port}}});
+  }
   void start();
   int join();  // waits for run() to return, and gives its exit code
 
@@ -158,8 +165,8 @@ struct Pair {
   explicit Pair(std::uint64_t cluster1 = 7, std::uint64_t cluster2 = 7)
       : Pair(options(cluster1, 1), options(cluster2, 2)) {}
   Pair(const ServerOptions& first, const ServerOptions& second) : one(first), two(second) {
-    one.server().set_peer_address(NodeId(2), {"127.0.0.1", two.peer_port()});
-    two.server().set_peer_address(NodeId(1), {"localhost", one.peer_port()});
+    one.set_peer_address(NodeId(2), "127.0.0.1", two.peer_port());
+    two.set_peer_address(NodeId(1), "localhost", one.peer_port());
   }
 
   static ServerOptions options(std::uint64_t cluster, std::uint32_t self) {

@@ -3,18 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "access/password.h"
 #include "base/parse.h"
 
 namespace kvorum::app {
 namespace {
-
-// In the order of the positional format, in which the settings follow.
-constexpr std::array<ByteView, 8> kEmptyNodeFields = {
-    "process", "address", "peer-port", "http-port", "peers", "cluster", "has-password", "obstacle"};
-constexpr ByteView kEmptyNodeSetting = "setting";
 
 std::string client_address(const MemberTable::Row& row) {
   return to_string(client::Endpoint{row.address.host, row.address.client_port});
@@ -147,63 +141,53 @@ std::optional<PeerPlan> plan_join(const EmptyNode& self, const std::vector<PeerR
 }  // namespace
 
 std::vector<std::string> EmptyNode::encode() const {
-  std::vector<std::string> pairs;
-  for (auto& value : encode_by_position()) {
-    const auto index = pairs.size() / 2;
-    pairs.emplace_back(index < kEmptyNodeFields.size() ? kEmptyNodeFields[index]
-                                                       : kEmptyNodeSetting);
-    pairs.push_back(std::move(value));
+  std::vector<std::string> pairs{"process",      std::to_string(process),
+                                 "address",      address,
+                                 "peer-port",    std::to_string(peer_port),
+                                 "http-port",    std::to_string(http_port),
+                                 "peers",        peers,
+                                 "cluster",      std::to_string(cluster.value()),
+                                 "has-password", has_password ? "1" : "0",
+                                 "obstacle",     obstacle};
+  for (const auto& setting : settings) {
+    pairs.insert(pairs.end(), {"setting", setting});
   }
   return pairs;
 }
 
 std::optional<EmptyNode> EmptyNode::decode(const std::vector<std::string>& pairs) {
-  if (pairs.size() % 2 != 0) {
-    return std::nullopt;
-  }
-  std::vector<std::string> fields;
-  const auto append_values = [&](ByteView name) {
-    const auto before = fields.size();
-    for (std::size_t i = 0; i < pairs.size(); i += 2) {
+  const auto values_of = [&pairs](ByteView name) {
+    std::vector<std::string> values;
+    for (std::size_t i = 0; i + 1 < pairs.size(); i += 2) {
       if (pairs[i] == name) {
-        fields.push_back(pairs[i + 1]);
+        values.push_back(pairs[i + 1]);
       }
     }
-    return fields.size() - before;
+    return values;
   };
-  for (const auto name : kEmptyNodeFields) {
-    if (append_values(name) != 1) {
-      return std::nullopt;
-    }
-  }
-  append_values(kEmptyNodeSetting);
-  return decode_by_position(fields);
-}
-
-std::vector<std::string> EmptyNode::encode_by_position() const {
-  std::vector<std::string> fields{
-      std::to_string(process),   address, std::to_string(peer_port),
-      std::to_string(http_port), peers,   std::to_string(cluster.value()),
-      has_password ? "1" : "0",  obstacle};
-  fields.insert(fields.end(), settings.begin(), settings.end());
-  return fields;
-}
-
-std::optional<EmptyNode> EmptyNode::decode_by_position(const std::vector<std::string>& fields) {
-  if (fields.size() < kEmptyNodeFields.size()) {
-    return std::nullopt;
-  }
-  const auto process = parse_number<std::uint64_t>(fields[0]);
-  const auto peer_port = parse_number<std::uint16_t>(fields[2]);
-  const auto http_port = parse_number<std::uint16_t>(fields[3]);
-  const auto cluster = parse_number<std::uint64_t>(fields[5]);
+  bool is_valid = pairs.size() % 2 == 0;
+  const auto text = [&](ByteView name) {
+    const auto values = values_of(name);
+    is_valid = is_valid && values.size() == 1;
+    return is_valid ? values.front() : std::string();
+  };
+  const auto process = parse_number<std::uint64_t>(text("process"));
+  const auto peer_port = parse_number<std::uint16_t>(text("peer-port"));
+  const auto http_port = parse_number<std::uint16_t>(text("http-port"));
+  const auto cluster = parse_number<std::uint64_t>(text("cluster"));
   if (!process || peer_port.value_or(0) == 0 || !http_port || !cluster) {
     return std::nullopt;
   }
-  return EmptyNode{
-      *process,         fields[1], *peer_port,
-      *http_port,       fields[4], ClusterId(*cluster),
-      fields[6] == "1", fields[7], {fields.begin() + kEmptyNodeFields.size(), fields.end()}};
+  const EmptyNode node{*process,
+                       text("address"),
+                       *peer_port,
+                       *http_port,
+                       text("peers"),
+                       ClusterId(*cluster),
+                       text("has-password") == "1",
+                       text("obstacle"),
+                       values_of("setting")};
+  return is_valid ? std::optional(node) : std::nullopt;
 }
 
 std::vector<std::string> bootstrap_settings(const ClusterConfig& config) {

@@ -29,9 +29,6 @@ struct EmptyNode {
   // Names and values in turn. A reader ignores the names that it does not know.
   std::vector<std::string> encode() const;
   static std::optional<EmptyNode> decode(const std::vector<std::string>& pairs);
-  // The format of older builds, which cannot be extended.
-  std::vector<std::string> encode_by_position() const;
-  static std::optional<EmptyNode> decode_by_position(const std::vector<std::string>& fields);
   friend bool operator==(const EmptyNode&, const EmptyNode&) = default;
 };
 

@@ -74,19 +74,14 @@ std::string lasting_settings(const ClusterConfig& cluster, const std::vector<Nod
 
 // Reports `refusal` if the peer has no description, because it is not a waiting node.
 PeerReport ask_empty_peer(Admin& admin, const client::Endpoint& peer, const Error& refusal) {
-  auto reply = admin.call({"KV.MEMBERS", kDescribeEmptyNode});
-  const bool by_position = !reply && reply.error().code == ErrorCode::kBusy;
-  if (by_position) {
-    reply = admin.call({"KV.MEMBERS", kDescribeEmptyNodeByPosition});
-  }
+  const auto reply = admin.call({"KV.MEMBERS", kDescribeEmptyNode});
   if (!reply) {
     const auto code = reply.error().code;
     return {peer, code == ErrorCode::kNoAuth || code == ErrorCode::kIo ? reply.error() : refusal};
   }
   std::vector<std::string> fields;
   std::ranges::transform(reply->elements, std::back_inserter(fields), &wire::Reply::text);
-  const auto empty =
-      by_position ? EmptyNode::decode_by_position(fields) : EmptyNode::decode(fields);
+  const auto empty = EmptyNode::decode(fields);
   return empty ? PeerReport{peer, *empty}
                : PeerReport{peer, Error{ErrorCode::kProtocol, "it runs another release"}};
 }
@@ -376,8 +371,7 @@ Result<void> PeerStarter::find_self() {
                               {{bind.http, self_.http_port}, {bind.http, options_.probe_port}},
                               tls_options(config_),
                               config_.password,
-                              description_.encode(),
-                              description_.encode_by_position()},
+                              description_.encode()},
                              reason_)
       .transform([this](auto server) { server_ = std::move(server); });
 }

@@ -210,11 +210,10 @@ TEST(DroppedNode, IsRecognizedOnlyFromItsOwnCluster) {
 }
 
 TEST(EmptyNodeDescription, SurvivesEncodingAndRefusesDamage) {
-  auto fields = empty("a").encode_by_position();
-  EXPECT_EQ(EmptyNode::decode_by_position(fields), empty("a"));
-  fields[2] = "70000";
-  EXPECT_FALSE(EmptyNode::decode_by_position(fields));
-  EXPECT_FALSE(EmptyNode::decode_by_position({"1"}));
+  auto pairs = empty("a").encode();
+  EXPECT_EQ(EmptyNode::decode(pairs), empty("a"));
+  *std::next(std::ranges::find(pairs, "peer-port")) = "70000";
+  EXPECT_FALSE(EmptyNode::decode(pairs));
 }
 
 TEST(EmptyNodeDescription, IgnoresUnknownNamesAndNeedsTheKnownOnes) {

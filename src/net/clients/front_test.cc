@@ -113,7 +113,7 @@ TEST_P(Fronts, EachPortSpeaksItsProtocolToTheSameNode) {
   TestServer server(with_letters(server_options()));
   server.start();
   TestClient redis(server.client_port());
-  TestClient letters(server.server().front_port(0));
+  TestClient letters(server.server().client_port(1));
   EXPECT_EQ(redis.text({"PING"}), "PONG");
   letters.send("eq");
   EXPECT_EQ(letters.read_to_end(), "byex");  // what is answered here does not wait in this front
@@ -123,7 +123,7 @@ TEST_P(Fronts, EachPortSpeaksItsProtocolToTheSameNode) {
 TEST_P(Fronts, ARequestMayAskTheNodeInSteps) {
   TestServer server(with_letters(server_options()));
   server.start();
-  TestClient letters(server.server().front_port(0));
+  TestClient letters(server.server().client_port(1));
   letters.send("tteq");
   EXPECT_THAT(letters.read_to_end(), StartsWith("onetwoonetwo"));
 }
@@ -131,7 +131,7 @@ TEST_P(Fronts, ARequestMayAskTheNodeInSteps) {
 TEST_P(Fronts, WhatIsAnsweredHereNeedsNoNode) {
   TestServer server(with_letters(server_options()));
   server.start();
-  TestClient letters(server.server().front_port(0));
+  TestClient letters(server.server().client_port(1));
   letters.send("hhq");
   EXPECT_EQ(letters.read_to_end(),
             "herehere"
@@ -141,8 +141,8 @@ TEST_P(Fronts, WhatIsAnsweredHereNeedsNoNode) {
 TEST_P(Fronts, WhoTakesTooLongIsTold) {
   TestServer server(with_letters(server_options()));
   server.start();
-  TestClient silent(server.server().front_port(0));
-  TestClient slow(server.server().front_port(0));
+  TestClient silent(server.server().client_port(1));
+  TestClient slow(server.server().client_port(1));
   slow.send("(");
   TestClient patient(server.client_port());
   EXPECT_EQ(silent.read_to_end(), "idle");
@@ -157,7 +157,7 @@ TEST_P(Fronts, TheBoundOnClientsIsForAllPorts) {
   server.start();
   TestClient redis(server.client_port());
   EXPECT_EQ(redis.text({"PING"}), "PONG");
-  TestClient letters(server.server().front_port(0));
+  TestClient letters(server.server().client_port(1));
   EXPECT_EQ(letters.read_to_end(), "full");
 }
 

@@ -251,9 +251,9 @@ TEST(FaultLimit, WhatIsHeldIsBoundedAndSaidOnce) {
   auto options = Pair::options(7, 1);
   options.peer_queue_bytes = 1000;
   TestServer one(options);
-  one.server().set_peer_address(NodeId(2), {"127.0.0.1", pair.two.peer_port()});
+  one.set_peer_address(NodeId(2), "127.0.0.1", pair.two.peer_port());
   one.start();
-  pair.two.server().set_peer_address(NodeId(1), {"127.0.0.1", one.peer_port()});
+  pair.two.set_peer_address(NodeId(1), "127.0.0.1", one.peer_port());
   pair.two.start();
   TestClient client(one.client_port());
   TestClient other(pair.two.client_port());

@@ -145,7 +145,7 @@ TEST(Peers, AnAddressWhereAnotherNodeAnswersIsNamed) {
   auto options = test_options();
   options.peers = {{NodeId(2), {}}};
   TestServer one(options);
-  one.server().set_peer_address(NodeId(2), {"127.0.0.1", one.peer_port()});
+  one.set_peer_address(NodeId(2), "127.0.0.1", one.peer_port());
   one.start();
   EXPECT_NE(log.wait_for("failed: node 1 answered at that address"), "");
   EXPECT_NE(log.wait_for("the peer has the same id as this node"), "");
@@ -250,7 +250,7 @@ TEST(Peers, APeerThatComesBackIsReachedAgain) {
   options.peers = {{NodeId(1), {"127.0.0.1", one.peer_port()}}};
   auto two = std::make_unique<TestServer>(options);
   options.peer_listener.port = two->peer_port();
-  one.server().set_peer_address(NodeId(2), {"127.0.0.1", two->peer_port()});
+  one.set_peer_address(NodeId(2), "127.0.0.1", two->peer_port());
   one.start();
   two->start();
   TestClient client(one.client_port());
@@ -270,9 +270,9 @@ TEST(Peers, AFullQueueDropsAndSaysSoOnce) {
   auto options = Pair::options(7, 1);
   options.peer_queue_bytes = 1000;
   TestServer one(options);
-  one.server().set_peer_address(NodeId(2), {"127.0.0.1", pair.two.peer_port()});
+  one.set_peer_address(NodeId(2), "127.0.0.1", pair.two.peer_port());
   one.start();
-  pair.two.server().set_peer_address(NodeId(1), {"127.0.0.1", one.peer_port()});
+  pair.two.set_peer_address(NodeId(1), "127.0.0.1", one.peer_port());
   pair.two.start();
   TestClient client(one.client_port());
   TestClient other(pair.two.client_port());

@@ -153,23 +153,24 @@ Bytes expected_part_head(ByteView part, std::size_t payload_bytes) {
   return head;
 }
 
+// A head has the checksum of its part, so it shows whether it was encoded before a change.
 TEST(SharedPayloads, PartHeadsAreEncodedOnceAndLimited) {
   SharedPayloads payloads;
-  const auto payload = share(Bytes(SharedPayloads::kMaxPartHeads, 'a') + "bcd");
-  const auto check = [&](std::size_t from, std::size_t size) {
-    const auto part = ByteView(*payload).substr(from, size);
-    EXPECT_EQ(payloads.part_head(payload, part), expected_part_head(part, payload->size()));
+  const auto payload = std::make_shared<Bytes>(SharedPayloads::kMaxPartHeads + 1, 'a');
+  const auto head = [&](std::size_t from, std::size_t size) {
+    return Bytes(payloads.part_head(payload, ByteView(*payload).substr(from, size)));
   };
-  check(0, 3);
-  check(0, 4);
-  check(SharedPayloads::kMaxPartHeads, 3);
-  check(0, 3);
-  EXPECT_EQ(payloads.part_heads(), 3U);
-  EXPECT_EQ(payload.use_count(), 1);
-  for (std::size_t from = 0; from < payload->size(); ++from) {
-    check(from, 1);
+  const auto first = expected_part_head("aa", payload->size());
+  EXPECT_EQ(head(0, 2), first);
+  payload->front() = 'b';
+  EXPECT_EQ(head(0, 1), expected_part_head("b", payload->size()));
+  for (std::size_t from = 2; from < SharedPayloads::kMaxPartHeads; ++from) {
+    EXPECT_EQ(head(from, 1), expected_part_head("a", payload->size()));
   }
-  EXPECT_EQ(payloads.part_heads(), SharedPayloads::kMaxPartHeads);
+  EXPECT_EQ(head(0, 2), first);
+  EXPECT_EQ(payload.use_count(), 1);
+  head(1, 1);
+  EXPECT_EQ(head(0, 2), expected_part_head("ba", payload->size()));
 }
 
 TEST(SharedPayloads, NewPayloadAtTheSameAddressGetsItsOwnHead) {
@@ -186,19 +187,18 @@ TEST(PeerQueue, LinksShareTheHeadsOfParts) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   SharedPayloads shared;
-  const auto payload = share(Bytes(2 * wire::kPartBytes, 'a') + "end");
-  std::array<std::size_t, 2> heads_after_link{};
-  for (auto& heads : heads_after_link) {
+  const auto payload = std::make_shared<Bytes>(Bytes(2 * wire::kPartBytes, 'a') + "end");
+  const auto send = [&] {
     PeerQueue queue(shared);
     add(queue, kLongRoute, forward_frame(""), payload);
-    const auto stream = send_all(queue, ends);
-    wire::FrameParser parser;
-    parser.feed(stream);
-    EXPECT_TRUE(*std::get<Forward>(parser.next().value().value()).runs == *payload);
-    heads = shared.part_heads();
-  }
-  EXPECT_GE(heads_after_link[0], 2U);
-  EXPECT_EQ(heads_after_link[1], heads_after_link[0]);
+    return send_all(queue, ends);
+  };
+  auto stream = send();
+  wire::FrameParser parser;
+  parser.feed(stream);
+  EXPECT_TRUE(*std::get<Forward>(parser.next().value().value()).runs == *payload);
+  payload->back() = stream.at(stream.rfind("end") + 2) = 'x';
+  EXPECT_TRUE(send() == stream) << "the second link has computed a new checksum";
   ::close(ends[0]);
   ::close(ends[1]);
 }

@@ -48,7 +48,6 @@ class SharedPayloads {
     wire::encode_part_head(part, payload->size(), heads_.front().head);
     return heads_.front().head;
   }
-  std::size_t part_heads() const { return heads_.size(); }
 
  private:
   struct PartHead {

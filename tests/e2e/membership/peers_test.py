@@ -32,13 +32,12 @@ class Bootstrap(PeersTest):
         self.start(2, "--no-bootstrap", peers=self.peers(5, 6))
         wait_for(lambda: self.ask(1, "GET", "k") == "v", "the stored cluster")
 
-    def test_a_waiting_node_describes_itself_with_names_and_by_position(self):
+    def test_a_waiting_node_describes_itself(self):
         self.start(1, KVORUM_MAX_VALUE_BYTES="48Mi")
         self.wait_for_reason(1, f"peer {self.peers(2)}: ")
         pairs = self.ask(1, "KV.MEMBERS", "DESCRIBE")
         self.assertEqual(pairs[2:4], ["address", self.peers(1)])
         self.assertIn(f"max_value_bytes = {48 << 20}", pairs)
-        self.assertEqual(self.ask(1, "KV.MEMBERS", "EMPTY"), pairs[1::2])
 
     def test_nodes_of_the_last_release_bootstrap_with_this_one(self):
         self.start(1)

@@ -173,16 +173,14 @@ class WaitingServer::Connection : public std::enable_shared_from_this<Connection
     if (same_word(args[0], "AUTH")) {
       return reply.status("OK");
     }
-    const auto subcommand = args.size() == 2 && same_word(args[0], "KV.MEMBERS") ? args[1] : "";
-    const bool by_position = same_word(subcommand, kDescribeEmptyNodeByPosition);
-    if (!by_position && !same_word(subcommand, kDescribeEmptyNode)) {
+    if (args.size() != 2 || !same_word(args[0], "KV.MEMBERS") ||
+        !same_word(args[1], kDescribeEmptyNode)) {
       return reply.error({ErrorCode::kLoading, Bytes(kEmptyNodeMarker) + state_.reason});
     }
     if (!logged_in_) {
       return reply.error({ErrorCode::kNoAuth, {}});
     }
-    const auto& options = state_.options;
-    const auto& fields = by_position ? options.positional_description : options.description;
+    const auto& fields = state_.options.description;
     reply.array(fields.size());
     for (const auto& field : fields) {
       reply.bulk(field);

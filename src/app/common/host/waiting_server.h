@@ -14,10 +14,8 @@
 
 namespace kvorum::app {
 
-// The subcommands of KV.MEMBERS that return the node's description, with and without the names of
-// its fields. Only waiting nodes have them, and those of older builds only the second.
+// The subcommand of KV.MEMBERS that returns the node's description. Only waiting nodes have it.
 inline constexpr const char* kDescribeEmptyNode = "DESCRIBE";
-inline constexpr const char* kDescribeEmptyNodeByPosition = "EMPTY";
 
 class WaitingServer {
  public:
@@ -27,7 +25,6 @@ class WaitingServer {
     net::TlsOptions tls;
     std::string password;  // hashed; empty: none
     std::vector<std::string> description;
-    std::vector<std::string> positional_description;
   };
   static constexpr std::size_t kMaxConnections = 256;
 
