@@ -45,6 +45,10 @@ class Visit:
     def sent(self, name):
         return self.form.get(name, "")
 
+    def token(self) -> str:
+        """Identifies the form, however often it is sent."""
+        return self.sent("token") if TOKEN.fullmatch(self.sent("token")) else new_id()
+
 
 def go(location, note="", **cookies):
     if note:
@@ -55,6 +59,11 @@ def go(location, note="", **cookies):
 def back_to(path, otherwise):
     """Only to pages of ours: a link must not lead elsewhere by way of this site."""
     return path if BACK.fullmatch(path) else otherwise
+
+
+def back_after_sign_in(path: str, visit: Visit) -> str:
+    """The page from which the visitor has come to sign in."""
+    return back_to(visit.query.get("back", visit.sent("back")) if path == "/users" else path, "/")
 
 
 def lacking(what):
@@ -74,10 +83,9 @@ def questions(visit):
     for (_, question), option in given.items():
         asked[question] += 1
         right[question, option] += 1
-    rows, mine = [], 0
+    rows = []
     for question in found:
         own = given.get((visit.user.id, question.id)) if visit.user else None
-        mine += own is not None
         mark = "open" if own is None else "right" if own == question.right else "wrong"
         good = right[question.id, question.right]
         count = asked[question.id]
@@ -85,19 +93,17 @@ def questions(visit):
                          mark=fill(f"questions.{mark}"),
                          count=fill("questions.count", answers=plural(count, "answer"), right=good,
                                     all=count) if count else fill("questions.none")))
-    left = len(found) - mine
+    left = len(visit.quiz.open_questions(visit.user.id)) if visit.user else 0
     body = fill("questions", rows=join(rows), empty=when(not found, fill("questions.empty")),
-                start=when(visit.user and left, fill("questions.start", count=left)))
+                start=when(left, fill("questions.start", count=left)))
     return Reply("Questions", body)
 
 
 def next_question(visit):
     if not visit.user:
         return go("/users?back=/next")
-    given = visit.quiz.answers()
-    for question in visit.quiz.questions():
-        if (visit.user.id, question.id) not in given:
-            return go(f"/question/{question.id}")
+    if left := visit.quiz.open_questions(visit.user.id):
+        return go(f"/question/{left[0].id}")
     return go("/scores", "You have answered every question.")
 
 
@@ -117,7 +123,8 @@ def question_page(visit, id):
                          mark=fill("question." + kind.replace(" ", "_")),
                          checked=when(option.id == own, Html("checked"))))
     button = fill("question.answer") if own is None else fill("question.change", own=own)
-    body = fill("question", id=id, text=question.text, rows=join(rows),
+    body = fill("question", id=id, text=question.text, token=new_id(),
+                rows=join(rows) or fill("question.no_options"),
                 button=button if visit.user else fill("question.sign_in", id=id),
                 verdict=when(own is not None, verdict(question, options, own)))
     return Reply(question.text, body)
@@ -151,7 +158,7 @@ def answer(visit, id):
         user = visit.quiz.user_named(visit.user.name)  # the cookie may be older than the store
     except BadInput:
         return go(f"/users?back=/question/{id}", user="")
-    visit.quiz.put_answer(user.id, question, chosen)
+    visit.quiz.put_answer(user.id, question, chosen, visit.token())
     cookie = f"{user.id}:{user.name}"
     if moves_on:
         return go("/next", "Your new answer was saved.", user=cookie)
@@ -212,9 +219,8 @@ def sent_rows(visit):
 
 
 def sent_form(visit: Visit, id: str) -> Form:
-    token = visit.sent("token") if TOKEN.fullmatch(visit.sent("token")) else new_id()
     return Form(id, visit.sent("text"), visit.sent("right"), visit.sent("was"),
-                visit.sent("was-right"), sent_rows(visit), token)
+                visit.sent("was-right"), sent_rows(visit), visit.token())
 
 
 def save(visit, id):
@@ -276,11 +282,10 @@ def delete(visit, id):
 
 
 def users_page(visit, error="", typed=""):
-    back = back_to(visit.query.get("back", visit.sent("back")), "/")
-    rows = [fill("users.row", id=user.id, name=user.name, back=back)
-            for user in visit.quiz.users()]
+    back = back_after_sign_in("/users", visit)
+    rows = [fill("users.row", id=user.id, name=user.name) for user in visit.quiz.users()]
     body = fill("users", back=back, typed=typed,
-                known=when(rows, fill("users.known", rows=join(rows))),
+                known=when(rows, fill("users.known", rows=join(rows), back=back)),
                 you=fill("users.you", name=visit.user.name) if visit.user else Html(""))
     return Reply("Who are you?", body, 400 if error else 200, error=error)
 

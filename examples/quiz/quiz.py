@@ -55,7 +55,7 @@ class Server(http.server.ThreadingHTTPServer):
 
     def prepare(self) -> None:
         """Gives every node what a game needs, before the network can split. If it is split
-        already, fill() gives each side the samples, and the counters follow when they can."""
+        already, fill() gives each side the samples, and the attempts follow when they can."""
         try:
             for node in self.nodes:
                 with contextlib.suppress(BadRequest):  # an ordered cluster has no level "all"
@@ -63,19 +63,19 @@ class Server(http.server.ThreadingHTTPServer):
         except NodeError as error:
             print(f"quiz: {error}", file=sys.stderr, flush=True)
         else:
-            if self.has_counters():
+            if self.has_keyspace():
                 return
-        threading.Thread(target=self.await_counters, daemon=True).start()
+        threading.Thread(target=self.await_keyspace, daemon=True).start()
 
-    def has_counters(self) -> bool:
+    def has_keyspace(self) -> bool:
         for node in self.nodes:
             with contextlib.suppress(NodeError):
                 Attempts(node).prepare(len(self.nodes))
                 return True
         return False
 
-    def await_counters(self) -> None:
-        while not self.has_counters():
+    def await_keyspace(self) -> None:
+        while not self.has_keyspace():
             time.sleep(RETRY_S)
 
     def fill(self, quiz):
@@ -230,7 +230,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         tabs = pages.join(fill("layout.tab", path=to, name=name,
                                current=when(to == path, fill("layout.current")))
                           for to, name in TABS)
-        user = fill("layout.user", name=visit.user.name) if visit.user else fill("layout.nobody")
+        user = (fill("layout.user", name=visit.user.name) if visit.user
+                else fill("layout.nobody", back=pages.back_after_sign_in(path, visit)))
         return fill("layout", title=reply.title, tabs=tabs, user=user, body=reply.body,
                     node=visit.node.name, address=visit.node.address,
                     error=when(error, fill("layout.error", text=error)),

@@ -160,11 +160,16 @@ class Quiz:
         self.delete(f"option:{question}:{option}")
 
     def delete_question(self, id):
-        """The question first: without it, nobody gets to see what is left if the rest fails."""
-        options = self.options(id)
+        """Its options and answers stay. A later edit on the other side of a network partition
+        brings the question back, and it must then be whole."""
         self.delete(f"question:{id}")
-        for option in options:
-            self.delete_option(id, option.id)
+
+    def open_questions(self, user: str) -> list[Question]:
+        """Those that the user can still answer. Concurrent edits can remove every option."""
+        given = self.answers()
+        with_options = {question for question, _ in self.under("option", 2)}
+        return [question for question in self.questions()
+                if question.id in with_options and (user, question.id) not in given]
 
     # --- users and their answers ---
 
@@ -191,12 +196,14 @@ class Quiz:
     def answer(self, user, question):
         return self.node.get(f"answer:{user}:{question}")
 
-    def put_answer(self, user, question, option):
+    def put_answer(self, user, question, option, token):
+        """`token` identifies the form. The attempt is recorded first: once the answer is stored, a
+        form that is sent again no longer looks like a change."""
         with lock_of(user, question.id):
-            is_new = self.answer(user, question.id) != option
+            if self.answer(user, question.id) != option:
+                self.attempts.record(user, f"{token}:{option}")
+                self.written += 1
             self.put(f"answer:{user}:{question.id}", option)
-        if is_new:
-            self.attempts.count(user)
 
     def scores(self, users):
         """{user: (right, answered, attempts)}. The first two follow from the current answers and
@@ -208,7 +215,7 @@ class Quiz:
                 answered[user] += 1
                 right[user] += option == right_options[question]
         attempts = self.attempts.read()
-        # A node may have failed between an answer and its increment.
+        # No attempts are recorded until their keyspace exists.
         return {user: (right[user], answered[user], max(attempts.get(user, 0), answered[user]))
                 for user in users}
 

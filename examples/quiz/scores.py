@@ -1,9 +1,10 @@
-"""The attempts on the page of scores: counters in a keyspace with conflict=merge, so that both
-sides of a network partition can count. HTTP has no increments, so this uses the Redis protocol.
+"""The attempts on the page of scores: a hash in a keyspace with conflict=merge, so that both
+sides of a network partition can add to it. HTTP has no hashes, so this uses the Redis protocol.
 
-One hash has a field for each user.
+Each attempt has its own field. Unlike an increment, that write is safe to repeat after a failure.
 """
 
+import collections
 import socket
 from typing import BinaryIO
 
@@ -50,13 +51,16 @@ class Attempts:
             self.ask(["KV.KEYSPACE", "CREATE", KEYSPACE, "leaderless", "conflict=merge",
                       f"n={min(nodes, MAX_REPLICAS)}"])
 
-    def count(self, user: str) -> None:
-        self.command("HINCRBY", KEY, user, "1")
+    def record(self, user: str, attempt: str) -> None:
+        self.command("HSET", KEY, f"{user}:{attempt}", "1")
 
     def read(self) -> dict[str, int]:
         """The attempts of each user who has any."""
         words = self.command("HGETALL", KEY)
-        return dict(zip(words[::2], map(int, words[1::2])))
+        counts: collections.Counter[str] = collections.Counter()
+        for field, count in zip(words[::2], words[1::2]):
+            counts[field.partition(":")[0]] += int(count)
+        return counts
 
     def command(self, *words: str) -> list[str]:
         """Does nothing until the keyspace exists, so that no game waits for a majority."""
@@ -66,7 +70,7 @@ class Attempts:
             return []
 
     def ask(self, *commands: list[str]) -> list[str]:
-        """Returns the last reply. Never retries, because an increment could count twice."""
+        """Returns the last reply."""
         node = self.node
         try:
             with socket.create_connection((node.host, node.redis_port), node.timeout_s) as stream, \

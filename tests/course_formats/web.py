@@ -2,7 +2,7 @@
 
 import json
 
-from manual import quiz_test
+import quiz_harness
 from harness import wait_for
 from frontends.http_test import ask
 from lab import must, row
@@ -41,12 +41,12 @@ def http(lab):
 
 @row(31, "The quiz website runs on it")
 def quiz(lab):
-    cluster = lab.cluster(quiz_test.NODES, "--level", "eventual", "-W", "2", "-R", "2")
-    site = quiz_test.Site(cluster)
+    cluster = lab.cluster(quiz_harness.NODES, "--level", "eventual", "-W", "2", "-R", "2")
+    site = quiz_harness.Site(cluster)
     try:
         must("question" in site.ask("GET", "/")[1].lower(), "the list of questions")
         first, *others = (ask(cluster, node, "GET", "/get-prefix?key=question").json()
-                          for node in range(1, quiz_test.NODES + 1))
+                          for node in range(1, quiz_harness.NODES + 1))
         must(others == 3 * [first], "the same questions at each node")
     finally:
         site.stop()
