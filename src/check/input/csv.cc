@@ -211,6 +211,15 @@ std::optional<std::int64_t> parse_ms(std::string_view text) {
   return ns;
 }
 
+// Whether a spreadsheet that separates thousands with points may have written the number.
+bool fits_point_grouping(std::string_view number) {
+  constexpr std::size_t kGroup = 3;
+  const auto point = number.find('.');
+  return point == std::string_view::npos
+             ? number.size() <= kGroup
+             : point <= kGroup && number.size() - point - 1 == kGroup && !number.starts_with('0');
+}
+
 class CsvReader {
  public:
   CsvReader(const Source& source, const std::string& prefix, History& history)
@@ -223,6 +232,9 @@ class CsvReader {
             });
         !split_up) {
       return split_up;
+    }
+    if (const auto doubt = ambiguous_time(); !doubt.empty()) {
+      history_.warnings.push_back(fmt::format("{}: {}", source_.name, doubt));
     }
     bool one_session = true;
     for (const auto& row : rows_) {
@@ -279,6 +291,22 @@ class CsvReader {
     return keep ? read_rows(true) : Result<void>();
   }
 
+  // Spreadsheets that do not separate cells with commas often write 1020 as 1.020. Empty if no time
+  // looks like that, or if another one shows that the point is a decimal point.
+  std::string ambiguous_time() const {
+    const auto time = [](const Row& row) -> const std::string& { return row.cells[kMsCell]; };
+    const auto first =
+        std::ranges::find_if(rows_, [](const auto& ms) { return ms.contains('.'); }, time);
+    if (separator_ == ',' || first == rows_.end() ||
+        !std::ranges::all_of(rows_, fits_point_grouping, time)) {
+      return {};
+    }
+    return fmt::format(
+        "the time '{}' on line {} is ambiguous, and is read with a decimal point; if the point "
+        "separates thousands, save the file without it",
+        time(*first), first->line);
+  }
+
   // Without values, every history would look valid.
   Result<void> check_values() {
     const auto is_write = [](const Row& row) {
@@ -318,14 +346,14 @@ class CsvReader {
     for (auto ahead = rest; !ahead.empty() && trim(take_line(ahead)).empty(); ++number) {
       rest = ahead;
     }
-    const char separator = separator_of(rest);
+    separator_ = separator_of(rest);
     bool begun = false;
     bool any_value = false;
     std::optional<Columns> header;  // as the first line names them
     while (!rest.empty()) {
       const auto line = number;
       const auto* const begin = rest.data();
-      const auto typed = take_row(rest, separator, keep_spaces);
+      const auto typed = take_row(rest, separator_, keep_spaces);
       if (!typed) {
         return source_.error(line, "{}", typed.error().detail);
       }
@@ -408,8 +436,9 @@ class CsvReader {
         return bad_time(row);
       }
       if (*end < operation.start_ns) {
-        return source_.error(row.line, "it ends at {} ms, before its start on line {}",
-                             row.cells[kMsCell], operation.line);
+        const auto doubt = ambiguous_time();
+        return source_.error(row.line, "it ends at {} ms, before its start on line {}{}{}",
+                             row.cells[kMsCell], operation.line, doubt.empty() ? "" : ": ", doubt);
       }
       const bool failed = operation.op == HistoryOp::kCas && row.cells[kValueCell].empty() &&
                           row.cells[kExpectCell].empty();
@@ -457,6 +486,7 @@ class CsvReader {
   const std::string& prefix_;
   History& history_;
   std::vector<Row> rows_;
+  char separator_ = ',';
   bool own_ = false;
   std::map<std::uint32_t, std::vector<std::size_t>> open_;
 };

@@ -424,6 +424,18 @@ TEST(LoadCsv, SpacesAroundValuesAloneGetAWarning) {
   EXPECT_THAT(appends.warnings, ElementsAre(HasSubstr("are taken as part of them")));
 }
 
+TEST(LoadCsv, APointThatMaySeparateThousandsIsReported) {
+  EXPECT_THAT(loaded("0;put;x;1.020;req;1\n0;put;x;1.030;resp;\n").warnings,
+              ElementsAre(HasSubstr("the time '1.020' on line 1 is ambiguous")));
+  EXPECT_THAT(error_of("0\tput\tx\t990\treq\t1\n0\tput\tx\t1.020\tresp\t\n"),
+              HasSubstr("before its start on line 1: the time '1.020' on line 2 is ambiguous"));
+  for (const auto* clear :
+       {"0,put,x,1.020,req,1\n", "0;put;x;0.020;req;1\n", "0;put;x;1020.125;req;1\n",
+        "0;put;x;1.020;req;1\n0;put;x;1.5;resp;\n", "0;put;x;1.020;req;1\n0;put;x;1000;resp;\n"}) {
+    EXPECT_THAT(loaded(clear).warnings, ElementsAre()) << clear;
+  }
+}
+
 TEST(LoadCsv, AnEmptyValueColumnIsReported) {
   const std::string gets = "1,get,x,2,req,\n1,get,x,3,resp,\n";
   EXPECT_THAT(error_of(gets + "0,put,x,0,req,\n0,put,x,1,resp,\n"),
