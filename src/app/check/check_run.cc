@@ -171,6 +171,12 @@ class Judgement {
     const auto strongest = ranking.strongest ? to_string(*ranking.strongest) : "none";
     print(options_.json ? strongest_json(strongest) : fmt::format("strongest={}\n", strongest));
     print(options_.json || !page_ ? std::string() : hint(*page_));
+    page_weaker_ = strongest;
+    if (ranking.strongest && page_->answer == check::Answer::kUnknown) {
+      // One model that holds is enough, so an unknown answer does not decide the exit code.
+      const auto proven = std::ranges::find(all_, *ranking.strongest, &check::Verdict::model);
+      page_ = proven == all_.end() ? *page_ : *proven;
+    }
     return ranking.strongest ? kOk : undecided ? kUndecided : kFailed;
   }
 
@@ -208,12 +214,11 @@ class Judgement {
                        options_.repeated, files_);
   }
 
-  // The page shows the first violation, else the first answer.
+  // The page shows the first of the worst answers, which decides the exit code.
   void keep_for_page(const check::Verdict& verdict, const std::string& weaker) {
     all_.push_back(verdict);
-    const bool first = !page_ || (page_->answer != check::Answer::kViolation &&
-                                  verdict.answer == check::Answer::kViolation);
-    if (first) {
+    const int shown = page_ ? code_of(page_->answer) : kOk;
+    if (!page_ || worse(shown, code_of(verdict.answer)) != shown) {
       page_ = verdict;
       page_weaker_ = weaker;
     }

@@ -127,6 +127,7 @@ Result<void> check_run(lab::RunRecord record, const CompareOptions& options,
                        lab::LevelResult& result) {
   lab::judge(lab::history_of(record), options.budget, record);
   auto violations = lab::add_run(record, options.budget, result);
+  lab::expect_compared_invariant(record);
   const auto own = record.verdict;
   if (own.answer == check::Answer::kViolation) {
     violations.push_back(own);
@@ -144,7 +145,6 @@ Result<void> check_run(lab::RunRecord record, const CompareOptions& options,
     return {};
   }
   record.verdict = own;
-  lab::expect_compared_invariant(record);
   return keep_violation(record, lab::kInvariantName, options.folder, result);
 }
 

@@ -103,9 +103,11 @@ void Runner::take(lab::RunRecord record) {
   }
   const auto result = lab::result_of(record);
   met_ += result == lab::PlayResult::kMet ? 1 : 0;
-  if (result_ != lab::PlayResult::kNotMet) {
+  // The kept run has the result of all runs together.
+  if (result_ == lab::PlayResult::kMet ||
+      (result_ == lab::PlayResult::kUndecided && result == lab::PlayResult::kNotMet)) {
     kept_ = std::move(record);
-    result_ = result == lab::PlayResult::kMet ? result_ : result;
+    result_ = result;
   }
 }
 

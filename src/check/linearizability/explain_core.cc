@@ -1,13 +1,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <unordered_set>
 
 #include "check/linearizability/core.h"
 #include "check/linearizability/key_judge.h"
 #include "check/linearizability/search.h"
 #include "check/linearizability/stale.h"
 #include "check/linearizability/zones.h"
+#include "check/unplaced.h"
 
 namespace kvorum::check {
 namespace {
@@ -164,18 +164,10 @@ class Explainer {
   }
 
   std::string no_order() const {
-    const std::unordered_set<std::uint32_t> placed(verdict_.prefix.begin(), verdict_.prefix.end());
-    const std::uint32_t* stuck = nullptr;
-    for (const auto& i : verdict_.core) {
-      const auto& operation = history_.operations[i];
-      const bool waits = !placed.contains(i) && operation.observes();
-      if (waits && (stuck == nullptr || operation.end_ns < history_.operations[*stuck].end_ns)) {
-        stuck = &i;
-      }
-    }
+    const auto stuck = first_unplaced(history_, verdict_);
     auto out = fmt::format("No order of these {} operations on {} explains what they saw",
                            verdict_.core.size(), key_name());
-    if (stuck == nullptr || verdict_.state.empty()) {
+    if (!stuck) {
       return out;
     }
     return fmt::format(

@@ -95,14 +95,17 @@ function fill_transactions(show_one) {
     add(add(row, "td", undefined, "num"), "span", data.anomaly.transactions[n].name, "no");
     const cell = add(row, "td");
     const facts = [named(o.client), `${exact(o.start)} – ${o.end === null ? "?" : exact(o.end)}`];
-    if (o.ended !== OK) facts.push(o.ended === UNKNOWN ? "outcome unknown" : "failed");
+    if (o.ended !== OK) facts.push(failure(o));
     if (o.line) facts.push(`line ${o.line}`);
     add(cell, "div", facts.join(" · "), "dim");
     /** @type {number[]} */
     const operations = data.anomaly.transactions[n].operations;
     const marks = operations.map((i) => marked.has(i));
     // The timeline highlights the operations that have a number.
-    parts.forEach((part, i) => { part.no = marks[i] || !marks.includes(true) ? n + 1 : 0; });
+    parts.forEach((part, i) => {
+      part.outlined = marks[i] || !marks.includes(true);
+      part.no = part.outlined ? n + 1 : 0;
+    });
     list_operations(cell, parts, marks);
     row.addEventListener("click", () => show_one(o));
   });

@@ -42,10 +42,12 @@ std::string explain_html(const History& history, const Verdict& verdict, const s
     json += &one == all.data() ? "[" : ",[";
     append_json_string(to_string(one.model), json);
     json += fmt::format(",\"{}\",", to_string(one.answer));
-    append_json_string(one.sentence.empty() ? one.detail : one.sentence, json);
+    append_json_string(page_sentence(one), json);
     json += ']';
   }
-  json += "],";
+  json += R"(],"warnings":)";
+  JsonWriter(json).array_of(history.warnings);
+  json += ',';
   const PageData page(history, verdict, kMaxOperations);
   if (!verdict.anomaly.type.empty()) {
     append_anomaly_data(history, verdict.anomaly, page, json);

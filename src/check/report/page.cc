@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include "check/report/parts.h"
+#include "check/unplaced.h"
 #include "text/json_writer.h"
 
 namespace kvorum::check {
@@ -104,6 +105,15 @@ void append_operation(const History& history, const Operation& op, std::int64_t 
 
 }  // namespace
 
+std::string page_sentence(const Verdict& verdict) {
+  if (verdict.answer == Answer::kViolation) {
+    return verdict.sentence;
+  }
+  const std::string lead = verdict.answer == Answer::kOk ? "The history is allowed by this model"
+                                                         : verdict.reason;
+  return verdict.detail.empty() ? lead : fmt::format("{}: {}", lead, verdict.detail);
+}
+
 PageData::PageData(const History& history, const Verdict& verdict, std::size_t most)
     : history_(history), verdict_(verdict), core_(in_time_order(history, verdict.core)) {
   std::vector<std::uint32_t> all(history.operations.size());
@@ -140,11 +150,10 @@ std::optional<std::size_t> PageData::place(std::uint32_t operation) const {
 void PageData::append(std::string& out) const {
   append_member("model", to_string(verdict_.model), out);
   append_member("answer", to_string(verdict_.answer), out);
-  append_member("sentence",
-                verdict_.answer == Answer::kUnknown
-                    ? verdict_.reason + (verdict_.detail.empty() ? "" : ": " + verdict_.detail)
-                    : verdict_.sentence,
-                out);
+  append_member("sentence", page_sentence(verdict_), out);
+  if (const auto unplaced = first_unplaced(history_, verdict_)) {
+    out += fmt::format(R"("unplaced":{},)", place_.at(*unplaced));
+  }
   append_member("state", verdict_.state, out);
   const auto at = std::back_inserter(out);
   fmt::format_to(at, R"("fits":{},"total":{},"base":{},)", verdict_.prefix.size(),

@@ -14,6 +14,17 @@ const ops = data.ops.map((o, i) => ({
 }));
 data.core.forEach((i, n) => { ops[i].no = n + 1; });
 const core = data.core.map((i) => ops[i]);
+// The first result for which the longest valid order has no position, if there is such an order.
+const unplaced = ops[data.unplaced];
+// The part of the contradiction that is marked, with its arrows. Many marks would hide that result.
+const MAX_MARKED = 8;
+const distance = (o) => Math.abs(o.no - unplaced.no);
+const outlined = !unplaced ? core
+  : core.toSorted((a, b) => distance(a) - distance(b)).slice(0, MAX_MARKED)
+    .sort((a, b) => a.no - b.no);
+for (const o of outlined) o.outlined = true;
+const is_drawn = ([a, b]) => !unplaced || (ops[a].outlined && ops[b].outlined);
+const arrows = data.edges.filter(is_drawn);
 let first = Infinity, last = -Infinity, span = 1;
 function widen(a, b) {
   first = Math.min(first, a);
@@ -45,10 +56,15 @@ function words(o) {
     default: return `delete ${key}`;
   }
 }
+// Empty if the operation succeeded.
+function failure(o) {
+  if (o.ended === OK) return "";
+  return o.ended === UNKNOWN ? "outcome unknown" : o.neverRan ? "never ran" : "failed";
+}
+const with_outcome = (o) => failure(o) ? `${words(o)} (${failure(o)})` : words(o);
 function outcome(o) {
   if (o.ended === UNKNOWN) return "unknown: at any time after its start, or never";
-  if (o.ended === OK) return o.final ? "ok, a final read" : "ok";
-  return o.neverRan ? "never ran" : "failed";
+  return failure(o) || (o.final ? "ok, a final read" : "ok");
 }
 
 const UNITS = [["s", 1e9], ["ms", 1e6], ["µs", 1e3], ["ns", 1]];
@@ -110,18 +126,20 @@ function first_after(lane, time_) {
   return low;
 }
 
-function hit(px, py) {
+// `slack` is the distance in pixels by which the pointer may miss a bar.
+function hit(px, py, slack = 3) {
   if (px < gutter || py < AXIS) return null;
   const y = py - AXIS + scroll;
   const row = rows.find((r) => y >= r.top && y < r.top + r.height);
   if (!row) return null;
   const lane = row.lanes[Math.floor((y - row.top - row.pad + GAP / 2) / (BAR + GAP))];
   if (!lane) return null;
+  const miss = (o) => Math.max(x(o.start) - px, px - x(o.stop), o.no ? 0 : 3);
   let found = null;
-  for (let n = first_after(lane, t(px - 3)); n < lane.length; ++n) {
+  for (let n = first_after(lane, t(px - slack)); n < lane.length; ++n) {
     const o = lane[n];
-    if (o.start > t(px + 3)) break;
-    if (!found || o.no) found = o;
+    if (o.start > t(px + slack)) break;
+    if (!found || miss(o) < miss(found) || (miss(o) === miss(found) && o.no)) found = o;
   }
   return found;
 }
@@ -172,14 +190,14 @@ function arrow(p, q) {
 
 // Arrows need room above the rows of the contradiction, and more where one passes over its own row.
 function room_for_arrows(row) {
-  if (!core.some((o) => o.row === row)) return 0;
-  return data.edges.some(([a, b]) => ops[a].row === row && ops[b].row === row) ? 32 : 18;
+  if (!outlined.some((o) => o.row === row)) return 0;
+  return arrows.some(([a, b]) => ops[a].row === row && ops[b].row === row) ? 32 : 18;
 }
 
 // Where the arrows' labels find room: they give way to the contradiction's operations and to each
 // other, and one without room is left to the list above.
 function place_labels(labels) {
-  const taken = core.filter((o) => o.row).map((o) => {
+  const taken = outlined.filter((o) => o.row).map((o) => {
     const b = x(o.stop), a = Math.min(x(o.start), b - 22);
     return {x: (a + b) / 2, y: top_of(o) + BAR / 2, w: b - a};
   });
@@ -263,6 +281,13 @@ function visible_omissions() {
     return {left, w, text: [text, "not shown"].find((s) => s.length * CHAR + 8 <= w) || ""};
   });
 }
+// The column that highlights the unplaced operation, in pixels. Null if it is out of view.
+const UNPLACED = "no valid position";
+function unplaced_band() {
+  if (!unplaced?.row || unplaced.stop < from || unplaced.start > to) return null;
+  const left = Math.max(x(unplaced.start) - 3, gutter);
+  return {left, w: Math.min(x(unplaced.stop) + 3, width) - left};
+}
 // One where each gap ends, and regular ones between the gaps, as far as their labels have room.
 function marks_between_gaps(step) {
   const gaps = visible_gaps(), starts = [from, ...gaps.map((gap) => gap.end)];
@@ -294,7 +319,7 @@ function marks() {
 let more_facts = () => {};  // that a page knows of an operation: (list, o)
 function tell(o, event) {
   const tip = $("tip");
-  if (!o) { tip.style.display = "none"; return; }
+  if (!o) return hide_tip();
   tip.replaceChildren();
   add(tip, "div", words(o), "op mono");
   const list = add(tip, "dl");
@@ -306,13 +331,7 @@ function tell(o, event) {
   if (o.node) fact(list, "node", o.node);
   if (o.line) fact(list, "line", o.line);
   more_facts(list, o);
-  tip.style.display = "block";
-  const box = tip.getBoundingClientRect();
-  const left = event.clientX + 16 + box.width > innerWidth ? event.clientX - box.width - 12
-    : event.clientX + 16;
-  const above = event.clientY + 16 + box.height > innerHeight;
-  tip.style.left = Math.max(4, left) + "px";
-  tip.style.top = (above ? event.clientY - box.height - 12 : event.clientY + 16) + "px";
+  show_tip(event);
 }
 
 // The answer, the contradicting operations, and why each must stand before another.
@@ -320,25 +339,39 @@ function fill_verdict(show_one) {
   $("answer").textContent = data.answer;
   $("answer").classList.add(data.answer);
   $("model").textContent = data.model;
-  const holds = "The history is allowed by this model: no operations contradict each other.";
-  say($("sentence"), data.sentence || (data.answer === "ok" ? holds : ""));
+  say($("sentence"), data.sentence);
   for (const o of core) {
     const row = add($("core"), "tr", undefined, "pick");
     add(add(row, "td", undefined, "num"), "span", o.no, "no");
-    add(row, "td", words(o), "op");
+    const cell = add(row, "td", with_outcome(o), "op");
+    if (o === unplaced) {
+      row.classList.add("unplaced");
+      add(cell, "b", UNPLACED);
+    }
     add(row, "td", named(o.client), "who");
     add(row, "td", `${exact(o.start)} – ${o.end === null ? "?" : exact(o.end)}`, "when");
     add(row, "td", o.line ? `line ${o.line}` : "", "line");
     row.addEventListener("click", () => show_one(o));
   }
-  data.edges.forEach(([a, b, why], n) => {
-    fact($("facts"), n ? "" : "order", `${ops[a].no} before ${ops[b].no}: ${why}`);
-  });
+  const order = ([a, b, why]) => `${ops[a].no} before ${ops[b].no}: ${why}`;
+  arrows.forEach((edge, n) => fact($("facts"), n ? "" : "order", order(edge)));
+  const undrawn = data.edges.filter((edge) => !is_drawn(edge));
+  if (undrawn.length) {
+    const more = add(fact($("facts"), arrows.length ? "" : "order"), "details");
+    add(more, "summary", `${undrawn.length} more, not drawn`);
+    for (const edge of undrawn) add(more, "div", order(edge));
+  }
   if (data.fits) {
     const many = data.fits === 1 ? "one operation"
       : `${data.fits.toLocaleString("en")} operations, one after another`;
     fact($("facts"), "fits", many + (data.state ? `, then ${data.state}` : ""));
   }
+}
+// Scrolls a long list of contradicting operations, but not the page.
+function scroll_to_unplaced() {
+  const row = $("core").querySelector(".unplaced"), list = $("core").parentElement;
+  const bottom = (element) => element.getBoundingClientRect().bottom;
+  if (row) list.scrollTop += bottom(row) - bottom(list) + 8;
 }
 function count_of_operations() {
   const some = ops.length < data.total
@@ -359,8 +392,14 @@ view.addEventListener("pointerdown", (event) => {
   drag = {x: event.clientX, y: event.clientY, from: axis_from, to: axis_to, scroll};
   view.setPointerCapture(event.pointerId);
   view.classList.add("drag");
-  tell(null);
 });
+function inspect(o, event) {
+  if (o !== hovered) {
+    hovered = o;
+    redraw();
+  }
+  tell(o, event);
+}
 view.addEventListener("pointermove", (event) => {
   if (drag) {
     const by = (event.clientX - drag.x) / (width - gutter) * (drag.to - drag.from);
@@ -368,17 +407,20 @@ view.addEventListener("pointermove", (event) => {
     show(drag.from - by, drag.to - by);
     return;
   }
-  const o = hit(...place(event));
-  if (o !== hovered) {
-    hovered = o;
-    redraw();
-  }
-  tell(o, event);
+  inspect(hit(...place(event)), event);
 });
 const drop = () => { drag = null; view.classList.remove("drag"); };
-view.addEventListener("pointerup", drop);
+// A finger cannot hover, so a tap shows the details until the next one.
+const FINGER = 12;  // pixels
+view.addEventListener("pointerup", (event) => {
+  const is_tap = drag && Math.hypot(event.clientX - drag.x, event.clientY - drag.y) < FINGER;
+  drop();
+  if (is_tap && event.pointerType !== "mouse") inspect(hit(...place(event), FINGER), event);
+});
 view.addEventListener("pointercancel", drop);
-view.addEventListener("pointerleave", () => { hovered = null; tell(null); redraw(); });
+view.addEventListener("pointerleave", (event) => {
+  if (event.pointerType === "mouse") inspect(null);
+});
 view.addEventListener("wheel", (event) => {
   event.preventDefault();
   const by = event.deltaY * (event.deltaMode === 1 ? 16 : 1), [px] = place(event);

@@ -27,6 +27,33 @@ function fact(list, name, text) {
   return add(list, "dd", text);
 }
 
+// Shows the tooltip beside the pointer, and within the window.
+function show_tip(event) {
+  const tip = $("tip");
+  tip.style.display = "block";
+  tip.style.left = "4px";  // where it can take its full width
+  const box = tip.getBoundingClientRect();
+  const left = event.clientX + 16 + box.width > innerWidth ? event.clientX - box.width - 12
+    : event.clientX + 16;
+  const above = event.clientY + 16 + box.height > innerHeight;
+  tip.style.left = Math.max(4, left) + "px";
+  tip.style.top = Math.max(4, above ? event.clientY - box.height - 12 : event.clientY + 16) + "px";
+}
+function hide_tip() {
+  $("tip").style.display = "none";
+}
+// A touch screen shows no titles, so a tap does, unless it operates a control.
+addEventListener("pointerup", (event) => {
+  if (event.pointerType === "mouse" || event.target.closest("a, button, label, select")) return;
+  const text = event.target.closest("[title]")?.title ??
+    event.target.querySelector(":scope > title")?.textContent;
+  if (!text) return;
+  say($("tip"), text);
+  show_tip(event);
+});
+addEventListener("pointerdown", hide_tip);
+addEventListener("scroll", hide_tip);
+
 // The theme: what the address asks for (?theme=dark), else what the reader prefers; then a button.
 function choose_theme(chosen = () => {}) {
   const set = (name) => {

@@ -28,7 +28,7 @@ function age_of(o) {
 }
 function made_by(o) {
   const write = origin(o);
-  return write ? `${words(write)}, ${named(write.client)}, ${exact(write.start)}` : "";
+  return write ? `${with_outcome(write)}, ${named(write.client)}, ${exact(write.start)}` : "";
 }
 more_facts = (list, o) => {
   if (age_of(o)) fact(list, "read", age_of(o));
@@ -146,12 +146,18 @@ function draw() {
   const seen = draw_bars();
   draw_lines(seen);
   if (seen.length <= MOST_LABELS) draw_side_labels(seen);
-  for (const o of core) if (o.row) draw_core(o);
+  draw_unplaced();
+  for (const o of outlined) if (o.row) draw_core(o);
   draw_arrows();
   for (const o of new Set([hovered, picked])) if (o) draw_chosen(o);
   draw_frame();
   draw_gaps();
   draw_omissions();
+}
+
+function draw_unplaced() {
+  const band = unplaced_band();
+  if (band) put($("faults"), "path", {class: "unplaced", d: box(band.left, AXIS, band.w, tall)});
 }
 
 function draw_omissions() {
@@ -295,8 +301,8 @@ function draw_side_labels(seen) {
   for (const lane of rows.filter((row) => !row.node).flatMap((row) => row.lanes)) {
     const visible = seen.filter((o) => o.row.lanes[o.lane] === lane);
     const bars = visible.map((o) => ({
-      left: x(o.start) - (o.no ? 20 : 0), right: x(o.stop),
-      text: x(o.stop) - x(o.start) < 16 ? words(o) : "",
+      left: x(o.start) - (o.outlined ? 20 : 0), right: x(o.stop),
+      text: x(o.stop) - x(o.start) < 16 ? with_outcome(o) : "",
     }));
     for (const {left, text} of placeSideLabels(bars, gutter, width, CHAR)) {
       put($("bars"), "text", {class: "label on-card", x: left, y: middle(visible[0]) + 0.5}, text);
@@ -319,7 +325,7 @@ function draw_wide(o, start, stop) {
     put($("bars"), "path", {class: "end", d: `M${b} ${y}H${a}V${y + BAR}H${b}` +
       (stop <= width ? `M${b} ${y}l6 ${BAR / 2}-6 ${BAR / 2}` : "")});
   }
-  const mark = open ? "? " : o.ended === FAILED ? "× " : "", badge = o.no ? 20 : 0;
+  const mark = open ? "? " : o.ended === FAILED ? "× " : "", badge = o.outlined ? 20 : 0;
   const left = Math.max(a, gutter) + badge + 5, room = b - left + 3;
   if (room < 14) return;
   const text = mark + label(o, room - mark.length * CHAR);
@@ -357,7 +363,7 @@ function draw_request(o, layer) {
 // What must stand before what, and why.
 function draw_arrows() {
   const layer = $("chosen"), labels = [];
-  for (const [a, b, why] of data.edges) {
+  for (const [a, b, why] of arrows) {
     if (!ops[a].row || !ops[b].row) continue;
     const {line, tip, ...at} = arrow(ops[a], ops[b]);
     put(layer, "path", {class: "arrow", d: line});
@@ -421,7 +427,7 @@ function next_old() {
   pick([...walk.slice(at + 1), ...walk.slice(0, at + 1)].find(is_old));
 }
 function show_core() {
-  if (core.length) show_around(core);
+  if (core.length) show_around(outlined);
   else show_all();
 }
 const toggle = () => { $("asked").checked = !$("asked").checked; redraw(); };
@@ -535,6 +541,7 @@ function fill_legend() {
   if (omitted.length) entry("operations not shown", (svg) => {
     put(svg, "path", {class: "omitted", d: "M1 2h18v12H1z"});
   });
+  if (unplaced) entry(UNPLACED, (svg) => put(svg, "path", {class: "unplaced", d: "M1 2h18v12H1z"}));
   if (core.length) entry("contradiction", (svg) => {
     put(svg, "rect", {class: "core", x: 2, y: 3, width: 16, height: 10, rx: 3});
   });
@@ -568,6 +575,7 @@ document.body.classList.toggle("long", Boolean(diagram));
 $("to-messages").hidden = !diagram;
 $("to-messages").addEventListener("click", to_messages);
 if (diagram) link_core_to_messages();
+scroll_to_unplaced();
 lay();
 $("stage").style.minHeight = `${Math.min(Math.max(least_height(), 240), MOST_TALL)}px`;
 gutter = Math.min(170, Math.max(78, ...rows.map((row) => row_name(row).length * 6.2 + 26)));

@@ -314,6 +314,13 @@ class Levels(Run):
         done = self.play({"clients": [PUT]}, "--sim", "--compare=session,one", "--repeat", 1)
         self.assertRegex(done.stdout, r"\n  session .* undecided\n")
 
+    def test_the_report_of_several_runs_is_undecided_if_one_run_is(self):
+        scenario = {"workload": {"clients": 1, "operations": 1, "keys": 1}}
+        done = self.play(scenario, "--sim", "--level", "session", "--seed", 1,
+                         "--repeat", 2, code=3)
+        self.assertIn("1 of 2 runs as expected", done.stdout)
+        self.assertIn('"answer":"unknown"', read(self.out, "report.html"))
+
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")
         table = done.stdout.partition("anomalies at each level:\n")[2]
