@@ -92,7 +92,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   auto* compare =
       run->add_flag("--compare", flags->compare,
                     "Compare the anomalies and costs of levels: those that follow, as "
-                    "LEVEL,LEVEL,... or `all`, or else eventual, sequential and linearizable")
+                    "LEVEL,LEVEL,..., a range such as w=1..3,r=1..3, or `all`, or else eventual, "
+                    "sequential and linearizable")
           ->excludes(target)
           ->excludes(level);
   add_duration_flag(

@@ -28,6 +28,7 @@ std::vector<ClientWait> client_waits(const RunRecord& record) {
     auto& wait = waits[entry->second];
     wait.to_ns = std::max(request.start_ns, request.end_ns);
     if (is_served(request)) {
+      wait.is_answered = true;
       unanswered.erase(entry);
     } else {
       wait.has_failures = true;

@@ -17,6 +17,7 @@ struct ClientWait {
   std::int64_t from_ns = 0;
   std::int64_t to_ns = 0;
   bool has_failures = false;
+  bool is_answered = false;
 };
 std::vector<ClientWait> client_waits(const RunRecord& record);
 

@@ -43,6 +43,19 @@ Json timeline_json(const RunTimeline& timeline) {
   return {{"took", ns_to_ms(timeline.took_ns)}, {"slices", slices}, {"faults", faults}};
 }
 
+// Null unless the level is written as counts of replicas.
+Json quorum_json(const LevelResult& result) {
+  const auto& level = result.level;
+  if (level.kind != LevelKind::kQuorum || (level.w == 0 && level.r == 0)) {
+    return {};
+  }
+  const auto settings = result.name().substr(to_string(level).size());
+  return {{"n", result.keyspace.n},
+          {"w", result.keyspace.w},
+          {"r", result.keyspace.r},
+          {"variant", (level.sloppy ? "sloppy" : "") + settings}};
+}
+
 // comparison.js describes the fields.
 Json result_json(const LevelResult& result) {
   const auto& tally = result.side.tally;
@@ -52,11 +65,13 @@ Json result_json(const LevelResult& result) {
       {"leaderless", result.keyspace.leaderless()},
       {"conflict", result.keyspace.leaderless() ? to_string(result.keyspace.conflict) : ""},
       {"session_tokens", result.session_tokens},
+      {"quorum", quorum_json(result)},
       {"runs", tally.plays},
       {"mean", cost.mean_ms},
       {"read", summary_json(result.read_ms)},
       {"write", summary_json(result.write_ms)},
       {"worst_wait", result.worst_wait_of_all_ms()},
+      {"has_unanswered_wait", result.has_unanswered_wait},
       {"refused", tally.refused},
       {"unknown", tally.unknown},
       {"reads", tally.reads},

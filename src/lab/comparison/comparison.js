@@ -11,11 +11,13 @@
  * @typedef {Object} Result
  * @property {string} name
  * @property {boolean} leaderless
+ * @property {?{n: number, w: number, r: number, variant: string}} quorum of a level such as w=2,r=2
  * @property {boolean} session_tokens whether the clients passed them
  * @property {number} mean latency of all successful requests
  * @property {Times} read
  * @property {Times} write
  * @property {number} worst_wait
+ * @property {boolean} has_unanswered_wait the worst wait is then a lower bound
  * @property {number} refused
  * @property {number} unknown
  * @property {number} reads
@@ -75,32 +77,39 @@ const charted = comparison.results.filter((result) => !result.refused_command);
  * @property {string} [short] the title on a narrow screen
  * @property {(result: Result) => ?number} value null or undefined if it was not measured
  * @property {(value: number) => string} [format]
+ * @property {(result: Result) => boolean} [isLowerBound]
  * @property {(result: Result) => string|false} [detail]
  * @property {boolean} [isAnomaly]
  */
+/** @type {Measure} */
+const READ = {title: "Median read", value: (r) => r.read?.p50, format: formatMs,
+              detail: (r) => `p99 ${formatMs(r.read.p99)}`};
+/** @type {Measure} */
+const WRITE = {title: "Median write", value: (r) => r.write?.p50, format: formatMs,
+               detail: (r) => `p99 ${formatMs(r.write.p99)}`};
+/** @type {Measure} */
+const WORST_WAIT = {title: "Worst wait", value: (r) => r.worst_wait, format: formatMs,
+                    isLowerBound: (r) => r.has_unanswered_wait};
+/** @type {Measure} */
+const STALE = {title: "Stale reads", value: stalePercent, format: formatPercent, isAnomaly: true,
+               detail: (r) => r.stale_age && `max ${formatMs(r.stale_age.max)}`};
 /** @type {Measure[]} */
 const COLUMNS = [
-  {title: "Median read", value: (r) => r.read?.p50, format: formatMs,
-   detail: (r) => `p99 ${formatMs(r.read.p99)}`},
-  {title: "Median write", value: (r) => r.write?.p50, format: formatMs,
-   detail: (r) => `p99 ${formatMs(r.write.p99)}`},
-  {title: "Worst wait", value: (r) => r.worst_wait, format: formatMs},
+  READ,
+  WRITE,
+  WORST_WAIT,
   {title: "Messages per request", short: "Messages/op",
    value: (r) => r.messages < 0 ? null : r.messages, format: (count) => count.toFixed(1)},
   {title: "Refused", value: (r) => r.refused, format: formatCount, isAnomaly: true},
   {title: "Unknown", value: (r) => r.unknown, format: formatCount, isAnomaly: true},
-  {title: "Stale reads", value: stalePercent, format: formatPercent, isAnomaly: true,
-   detail: (r) => r.stale_age && `max ${formatMs(r.stale_age.max)}`},
+  STALE,
   {title: "Lost to conflicts", short: "Conflicts", value: (r) => r.conflict_losses,
-   format: formatCount, isAnomaly: true,
+   format: formatCount, isAnomaly: true, isLowerBound: (r) => r.conflict_losses > 0,
    detail: (r) => r.conflict_losses > 0 && `of ${formatCount(r.writes)} writes`},
 ];
 /** @type {Measure[]} */
 const LATENCIES = [
-  {title: "Median read", value: (r) => r.read?.p50},
-  {title: "Median write", value: (r) => r.write?.p50},
-  {title: "Mean latency", value: (r) => r.mean},
-  {title: "Worst wait", value: (r) => r.worst_wait},
+  READ, WRITE, {title: "Mean latency", value: (r) => r.mean, format: formatMs}, WORST_WAIT,
 ];
 /** @type {Measure[]} */
 const STALENESSES = [
@@ -108,6 +117,13 @@ const STALENESSES = [
   {title: "Oldest stale read", value: (r) => r.reads ? r.stale_age?.max ?? 0 : null,
    format: (ms) => ms === 0 ? "0" : formatTick(+ms.toPrecision(3))},
 ];
+
+/** @param {Measure} measure @param {Result} result @returns {string} */
+function formatMeasure(measure, result) {
+  const value = measure.value(result) ?? null;
+  if (value === null) return "–";
+  return (measure.isLowerBound?.(result) ? "≥" : "") + measure.format(value);
+}
 
 /**
  * Adds an element whose text marks code with backticks.
@@ -175,7 +191,7 @@ function showApplication() {
 function addMeasurements(row, result) {
   for (const column of COLUMNS) {
     const value = column.value(result) ?? null;
-    const cell = add(row, "td", value === null ? "–" : column.format(value), value ? "" : "dim");
+    const cell = add(row, "td", formatMeasure(column, result), value ? "" : "dim");
     cell.dataset.short = column.short ?? column.title;
     if (value === null || result.refused_command) continue;
     const max = Math.max(...charted.map((other) => column.value(other) ?? 0));
@@ -234,6 +250,7 @@ function showCharts() {
   const points = charted.map((result) => ({
     name: result.name, ms: latency.value(result), staleness: staleness.value(result),
     state: result.invariant?.state ?? "",
+    text: `${formatMeasure(latency, result)}, ${formatMeasure(staleness, result)}`,
   })).filter((point) => point.ms > 0 && point.staleness !== null);
   drawScatter($("scatter"), points, staleness);
   drawAvailability($("availability"), charted);
@@ -277,6 +294,7 @@ say($("conditions"), comparison.conditions.replace(`${comparison.name}: `, ""));
 if (comparison.invariant) showApplication();
 for (const sentence of comparison.clients) addProse($("clients"), "li", sentence);
 say($("faults-tried"), `Faults tried: ${comparison.faults_tried}.`);
+showQuorumMaps(charted, [WRITE, READ, STALE]);
 showSummary();
 showDetails();
 setUpCharts();

@@ -70,11 +70,11 @@ function placeLabel({x, y}, length, plot, taken) {
 /**
  * Latency goes up on a logarithmic scale, and staleness to the right.
  * @param {Element} svg
- * @param {{name: string, ms: number, staleness: number, state: string}[]} points
+ * @param {{name: string, ms: number, staleness: number, state: string, text: string}[]} points
  * @param {Measure} axis of staleness
  */
 function drawScatter(svg, points, axis) {
-  const height = innerWidth > 900 ? Math.max(300, points.length * 54) : 340;
+  const height = innerWidth > 900 ? Math.max(300, Math.min(points.length, 12) * 54) : 340;
   const width = resetChart(svg, points.length === 0 ? 0 : height);
   if (points.length === 0) return;
   const left = 54, right = width - 22, top = 10, bottom = height - 40, inset = 12;
@@ -117,8 +117,7 @@ function drawScatter(svg, points, axis) {
   }
   for (const {point, x, y} of placed) {
     const dot = addShape(svg, "circle", {cx: x, cy: y, r: 5, class: `point ${point.state}`});
-    addShape(dot, "title", {},
-             `${point.name}: ${formatMs(point.ms)}, ${axis.format(point.staleness)}`);
+    addShape(dot, "title", {}, `${point.name}: ${point.text}`);
   }
 }
 
@@ -152,11 +151,12 @@ function drawAvailability(svg, results) {
   const longest = Math.max(...results.map((result) => result.timeline.took)) || 1;
   /** @type {(value: number) => number} */
   const toX = (ms) => ms / longest * width;
-  results.forEach(({name, timeline, worst_wait: worstWait}, row) => {
+  results.forEach((result, row) => {
+    const {name, timeline} = result;
     const top = row * ROW + 22, bottom = top + STRIP;
     addShape(svg, "text", {x: 0, y: top - 8, class: "label"}, name);
     addShape(svg, "text", {x: width, y: top - 8, "text-anchor": "end"},
-             `worst wait ${formatMs(worstWait)}`);
+             `worst wait ${formatMeasure(WORST_WAIT, result)}`);
     addShape(svg, "rect", {x: 0, y: top, width, height: STRIP, class: "track"});
     drawStrip(svg, timeline, toX, bottom, STRIP);
     for (const fault of timeline.faults) {

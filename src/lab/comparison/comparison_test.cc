@@ -96,7 +96,7 @@ TEST(Comparison, ShowsTheWaitOfAPartitionedClientAndTheAgeOfItsStaleRead) {
   const auto text = comparison_text(comparison, "");
   EXPECT_THAT(text, ContainsRegex("client 1: worst wait, ms +0\\.[0-9] +20[0-9][0-9]\\.[0-9]\n"));
   EXPECT_THAT(text, ContainsRegex("\n  prefix .* 0 +0 +100.0% +300 ms +0 +ok\n"));
-  EXPECT_THAT(text, ContainsRegex("\n  linearizable .* 2\\.[01] s +1 +0 +- +- +0 +ok\n"));
+  EXPECT_THAT(text, ContainsRegex("\n  linearizable .* >=2\\.[01] s +1 +0 +- +- +0 +ok\n"));
   EXPECT_THAT(text, HasSubstr("At prefix, linearizable, the clients finished before a fault"));
 }
 

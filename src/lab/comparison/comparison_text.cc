@@ -85,8 +85,8 @@ std::string summary_text(const std::vector<LevelResult>& results) {
     rows.push_back(
         {result.name(), result.keyspace.leaderless() ? to_string(result.keyspace.conflict) : "-",
          median_text(result.read_ms), median_text(result.write_ms),
-         duration_text(result.worst_wait_of_all_ms()), fmt::to_string(tally.refused),
-         fmt::to_string(tally.unknown),
+         (result.has_unanswered_wait ? ">=" : "") + duration_text(result.worst_wait_of_all_ms()),
+         fmt::to_string(tally.refused), fmt::to_string(tally.unknown),
          tally.reads == 0 ? "-"
                           : fmt::format("{:.1f}%", 100.0 * static_cast<double>(tally.stale) /
                                                        static_cast<double>(tally.reads)),
@@ -281,6 +281,15 @@ std::vector<std::string> comparison_notes(const Comparison& comparison) {
     notes.push_back(fmt::format(
         "At {}, the clients finished before a fault was due. Add operations or think time.",
         fmt::join(too_fast, ", ")));
+  }
+  if (std::ranges::any_of(comparison.results, &LevelResult::has_unanswered_wait)) {
+    notes.emplace_back(
+        "Some worst waits are lower bounds: a client finished while its requests were failing.");
+  }
+  if (std::ranges::any_of(comparison.results,
+                          [](const LevelResult& result) { return result.conflict_losses > 0U; })) {
+    notes.emplace_back(
+        "Losses to conflicts are lower bounds: a node lists only its latest, until it restarts.");
   }
   return notes;
 }

@@ -30,6 +30,7 @@ void add_latencies(const RunRecord& record, LevelResult& result) {
   for (const auto& wait : client_waits(record)) {
     auto& worst = result.worst_wait_ms[wait.client];
     worst = std::max(worst, static_cast<double>(wait.to_ns - wait.from_ns) / 1e6);
+    result.has_unanswered_wait |= !wait.is_answered;
   }
 }
 

@@ -44,6 +44,7 @@ struct LevelResult {
   std::vector<double> client_ms;  // of each client, from the common start to its end
   std::map<std::uint32_t, double> worst_wait_ms;   // by client
   std::optional<std::size_t> conflict_losses = 0;  // empty: a node did not report them
+  bool has_unanswered_wait = false;                // the worst waits are then lower bounds
   std::vector<ZoneLatency> zones;
   Cost cost;
   std::string model;  // that the level guarantees

@@ -33,11 +33,13 @@ constexpr auto kOps = std::to_array<HistoryOp>({
 
 std::string shown(const Side::Judged& judged) {
   const auto plays = judged.ok + judged.violated + judged.unknown + judged.unsupported;
-  const auto of = [&](const char* word, std::size_t count) {
-    return plays == 1 ? word : fmt::format("{} in {} of {}", word, count, plays);
+  const auto of = [&](const char* word, std::size_t count, bool is_bound = false) {
+    return plays == 1
+               ? word
+               : fmt::format("{} in {}{} of {}", word, is_bound ? "at least " : "", count, plays);
   };
   if (judged.violated > 0) {
-    return of("violation", judged.violated);
+    return of("violation", judged.violated, judged.unknown + judged.unsupported > 0);
   }
   if (judged.unknown > 0) {
     return of("unknown", judged.unknown);

@@ -4,13 +4,16 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "lab/runner/client_sessions.h"
 #include "lab/scenario/at_level.h"
 #include "lab/scenario/form.h"
+#include "model/keyspaces/keyspace.h"
 
 namespace kvorum::lab {
 namespace {
@@ -48,6 +51,52 @@ bool read_setting(const std::string& setting, MainWords& settings) {
     }
   }
   return false;
+}
+
+// "w=1..3" stands for w=1, w=2 and w=3. A word without a range stands for itself.
+Result<std::vector<std::string>> expand_range(std::string_view word) {
+  const auto dots = word.find("..");
+  if (dots == std::string_view::npos) {
+    return std::vector{std::string(word)};
+  }
+  const auto name = lower(word.substr(0, 2));
+  const bool is_count = name == "w=" || name == "r=";
+  const auto first = is_count ? parse_number<int>(word.substr(2, dots - 2)).value_or(0) : 0;
+  const auto last = parse_number<int>(word.substr(dots + 2)).value_or(0);
+  if (first < 1 || last < first || last > int{Keyspace::kMaxReplicas}) {
+    return fail(ErrorCode::kConfig,
+                "'{}' is not a valid range: use w or r with rising counts from 1 to {}, as in "
+                "w=1..3,r=1..3",
+                printable(word), int{Keyspace::kMaxReplicas});
+  }
+  return std::views::iota(first, last + 1) |
+         std::views::transform([&name](int count) { return name + fmt::to_string(count); }) |
+         std::ranges::to<std::vector>();
+}
+
+// The text of each variant in a list.
+Result<std::vector<std::string>> split_variants(std::string_view list) {
+  std::vector<std::vector<std::string>> entries;  // each with the texts that it stands for
+  for (const auto& part : split_at(list, ',')) {
+    const auto level = part.substr(0, part.find('+'));
+    const auto words = expand_range(level);
+    if (!words) {
+      return std::unexpected(words.error());
+    }
+    const bool continues =
+        !entries.empty() && !level.empty() &&
+        parse_level(fmt::format("{},{}", entries.back().front(), words->front())).has_value();
+    if (!continues) {
+      entries.emplace_back(1);
+    }
+    for (const auto& begun : std::exchange(entries.back(), {})) {
+      for (const auto& word : *words) {
+        entries.back().push_back(
+            fmt::format("{}{}{}{}", begun, continues ? "," : "", word, part.substr(level.size())));
+      }
+    }
+  }
+  return entries | std::views::join | std::ranges::to<std::vector>();
 }
 
 // W and R of a level that is defined by them.
@@ -101,18 +150,12 @@ Result<Variant> parse_variant(std::string_view text) {
 }
 
 Result<std::vector<Variant>> parse_variants(std::string_view list) {
-  std::vector<std::string> texts;
-  for (auto& part : split_at(list, ',')) {
-    const auto level = part.substr(0, part.find('+'));
-    if (!texts.empty() && !level.empty() &&
-        parse_level(fmt::format("{},{}", texts.back(), level))) {
-      texts.back() += ',' + part;
-    } else {
-      texts.push_back(std::move(part));
-    }
+  const auto texts = split_variants(list);
+  if (!texts) {
+    return std::unexpected(texts.error());
   }
   std::vector<Variant> variants;
-  for (const auto& text : texts) {
+  for (const auto& text : *texts) {
     auto variant = parse_variant(text);
     if (!variant) {
       return std::unexpected(std::move(variant.error()));

@@ -25,6 +25,7 @@ inline constexpr const char* kTokensSuffix = "+tokens";
 // A level, followed by any number of "+setting=value", and optionally by kTokensSuffix.
 Result<Variant> parse_variant(std::string_view text);
 // Variants separated by commas. A comma that can be part of a level, as in "w=2,r=2", is.
+// Ranges, as in "w=1..3,r=1..3", stand for every pair of their counts.
 Result<std::vector<Variant>> parse_variants(std::string_view list);
 
 inline constexpr std::string_view kDefaultVariants = "eventual,sequential,linearizable";

@@ -41,6 +41,15 @@ TEST(Variants, CommasWithinALevelDoNotSplitTheList) {
             "[w=1][w=2,r=2+conflict=siblings][linearizable]");
 }
 
+TEST(Variants, RangesStandForEveryPairOfCounts) {
+  EXPECT_EQ(names_in("w=1..2,r=1..2"), "[one][w=1,r=2][w=2,r=1][w=2,r=2]");
+  EXPECT_EQ(names_in("lease,R=2,W=3..4,sloppy+n=5,w=2..2,all"),
+            "[lease][w=3,r=2,sloppy+n=5][w=4,r=2,sloppy+n=5][w=2][all]");
+  for (const auto* range : {"w=3..1", "w=0..2", "r=1..10", "w=..2", "w=1..", "n=1..3", ".."}) {
+    EXPECT_THAT(names_in(range), StartsWith(fmt::format("'{}' is not a valid range", range)));
+  }
+}
+
 TEST(Variants, BadListsAreRejected) {
   EXPECT_THAT(names_in("eventual,strong"), StartsWith("'strong' is not a consistency level"));
   EXPECT_THAT(names_in("w=2,"), StartsWith("'' is not a consistency level"));

@@ -16,6 +16,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.ui import Select
 
 SCENARIOS = os.path.join(ROOT, "scenarios")
+HISTORIES = os.path.join(ROOT, "tests", "histories")
 BOTH = ((), ("--sim",))
 
 
@@ -114,9 +115,31 @@ class Page(Report):
 
     def open(self, scenario, width=1200):
         self.play(scenario, "--sim", "--seed", 1, "--repeat", 1)
+        self.resize(width)
+        self.driver.get(f"file://{self.page}")
+
+    def resize(self, width):
         self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
             "width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False})
-        self.driver.get(f"file://{self.page}")
+
+    def compare(self, scenario, levels):
+        out = os.path.dirname(self.page)
+        run("run", os.path.join(SCENARIOS, f"{scenario}.json"), "--sim", "--seed", 1,
+            "--repeat", 1, f"--compare={levels}", "--out", out)
+        self.driver.get(f"file://{out}/comparison.html")
+
+    def tap(self, selector, offset="[5, 5]"):
+        """With a finger, at the offset from the element's corner that the script computes."""
+        x, y = self.driver.execute_async_script(f"""
+            const [selector, done] = arguments, element = document.querySelector(selector);
+            element.scrollIntoView({{block: "center"}});
+            requestAnimationFrame(() => requestAnimationFrame(() => {{
+              const corner = element.getBoundingClientRect(), offset = {offset};
+              done([corner.left + offset[0], corner.top + offset[1]]);
+            }}));""", selector)
+        for kind, points in (("touchStart", [{"x": x, "y": y}]), ("touchEnd", [])):
+            self.driver.execute_cdp_cmd("Input.dispatchTouchEvent",
+                                        {"type": kind, "touchPoints": points})
 
     def find(self, selector):
         return self.driver.find_element(By.CSS_SELECTOR, selector)
@@ -149,9 +172,83 @@ class Page(Report):
                 print(json.dumps({"client": i % 3, "op": op, "key": key, "value": value,
                                   "start_ns": 1000 * i, "end_ns": 1000 * i + 900,
                                   "ok": True}), file=file)
+        self.check_file(path)
+
+    def check_file(self, path, models="linearizable"):
         page = os.path.join(self.dir, "check.html")
-        run("check", "--model", "linearizable", "--html", page, path, check=False)
+        done = run("check", "--model", models, "--html", page, path, check=False)
         self.driver.get(f"file://{page}")
+        return done.returncode
+
+    def test_the_contradiction_shows_that_an_operation_failed(self):
+        self.check_file(os.path.join(HISTORIES, "failed-compare-that-should-hold.jsonl"))
+        self.assertRegex(self.text("#core"), r"put x = 1 client 0 .* cas x 1 to 2 \(failed\)")
+
+    def test_the_page_of_several_models_has_the_answer_of_the_exit_code(self):
+        path = os.path.join(HISTORIES, "write-skew.edn")
+        for models, expected in (("snapshot-isolation,cm", (3, "unknown", "cm")),
+                                 ("cm,serializable,cc", (1, "violation", "serializable")),
+                                 ("snapshot-isolation,cc", (0, "ok", "snapshot-isolation"))):
+            code = self.check_file(path, models)
+            self.assertEqual((code, self.text("#answer"), self.text("#model")), expected)
+        self.check_file(path, "all")
+        self.assertIn("Strongest model proven to hold: snapshot-isolation", self.text("#models"))
+
+    def test_the_blamed_operation_stands_out_in_a_large_contradiction(self):
+        path = os.path.join(self.dir, "mutex.edn")
+        with open(path, "w", encoding="utf-8") as file:
+            for client, call in [*((i // 2 % 3, ("acquire", "release")[i % 2]) for i in range(61)),
+                                 (4, "acquire")]:
+                for kind in ("invoke", "ok"):
+                    print(f"{{:process {client} :type :{kind} :f :{call}}}", file=file)
+        self.resize(1200)
+        self.check_file(path, "mutex")
+        script = self.driver.execute_script
+        self.assertGreater(self.count("#core tr"), 50)
+        self.assertRegex(self.text("#core .unplaced"), "no valid position client 4")
+        self.assertTrue(script("""
+            const row = document.querySelector(".unplaced"), box = row.getBoundingClientRect();
+            return row.contains(document.elementFromPoint(box.left + 50, box.top + 10))"""))
+        self.assertEqual(script("return [outlined.length, arrows.length]"), [8, 7])
+        self.assertGreater(script("return unplaced_band().w"), 30)
+
+    def test_a_phone_has_a_legend_and_shows_details_on_a_tap(self):
+        for show in (lambda: self.open("stale-read-under-partition", width=360),
+                     lambda: self.check([("put", "x", "1"), ("put", "x", "2"), ("get", "x", "1")])):
+            show()
+            self.assertTrue(self.find("#legend").is_displayed())
+            self.tap("#view", "[x(core.at(-1).start) + 2, top_of(core.at(-1)) + 9]")
+            self.assertRegex(self.find("#tip").text, r"(?s)^get .*outcome")
+            self.assertLessEqual(sum(map(self.find("#tip").rect.get, ("x", "width"))), 360)
+            self.tap("h1")
+            self.assertFalse(self.find("#tip").is_displayed())
+
+    def test_a_range_of_w_and_r_is_plotted_and_marks_the_overlapping_quorums(self):
+        self.resize(360)
+        self.compare("eventual", "w=1..4,r=1..2,linearizable")
+        self.assertEqual(self.text("#quorums h3"), "N=4")
+        writes, reads, stale = (
+            {cell.get_attribute("title")[:8]: cell.text
+             for cell in table.find_elements(By.TAG_NAME, "td")}
+            for table in self.driver.find_elements(By.CSS_SELECTOR, ".map"))
+        overlapping = {cell.get_attribute("title")[:8]
+                       for cell in self.driver.find_elements(By.CSS_SELECTOR, "td.overlaps")}
+        self.assertEqual(overlapping, {"W=4, R=1", "W=3, R=2", "W=4, R=2"})
+        self.assertEqual({stale[pair] for pair in overlapping}, {"0%"})
+        self.assertNotEqual(stale["W=1, R=1"], "0%")
+        for times, faster, slower in ((writes, "W=1, R=2", "W=3, R=2"),
+                                      (reads, "W=1, R=1", "W=1, R=2")):
+            self.assertLess(float(times[faster].split()[0]), float(times[slower].split()[0]))
+        self.tap("td.overlaps")
+        self.assertIn("W=3, R=2; R + W > N; p99", self.find("#tip").text)
+        self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
+
+    def test_a_wait_without_an_answer_is_shown_as_a_lower_bound(self):
+        self.compare("three-levels", "eventual,linearizable")
+        waits = self.driver.find_elements(By.CSS_SELECTOR, "[data-short='Worst wait']")
+        self.assertEqual([wait.text.startswith("≥") for wait in waits], [False, True])
+        self.assertIn("worst waits are lower bounds", self.text("#notes"))
+        self.assertFalse(self.find("#quorums").is_displayed())
 
     def test_the_report_of_ok_has_a_sentence(self):
         self.check([("put", "x", "1"), ("get", "x", "1")])
@@ -175,14 +272,17 @@ class Page(Report):
             "return ops.filter((o, i) => i && o.start - ops[i - 1].start > 1000).length"), 1)
 
     def test_a_run_that_breaks_the_invariant_is_not_as_expected_in_a_comparison(self):
-        out = os.path.dirname(self.page)
-        run("run", os.path.join(SCENARIOS, "counter-in-partition.json"), "--sim", "--seed", 1,
-            "--repeat", 1, "--compare=linearizable,eventual+conflict=lww", "--out", out)
-        self.driver.get(f"file://{out}/comparison.html")
+        self.compare("counter-in-partition", "linearizable,eventual+conflict=lww")
         rows = self.driver.execute_script("return data.allowed")
         self.assertEqual(rows[:2], [["invariant", "kept", "broken"],
                                     ["runs as expected", "1 of 1", "0 of 1"]])
         self.assertNotIn("`", self.driver.execute_script("return document.body.innerText"))
+        links = {link.get_property("href")
+                 for link in self.driver.find_elements(By.CSS_SELECTOR, "#levels a")}
+        self.assertGreater(len(links), 1)
+        for link in links:
+            self.driver.get(link)
+            self.assertEqual(self.text("#outcome"), "not as expected", link)
 
     def test_idle_time_does_not_squeeze_the_operations(self):
         self.open({"clients": [{"requests": [put("x", 1), {"type": "sleep", "ms": 5000},
