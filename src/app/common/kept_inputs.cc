@@ -14,15 +14,11 @@ namespace {
 constexpr std::array<ByteView, 5> kOutputOptions = {"FILE", "--out", "--html", "--json",
                                                     "--record"};
 
-constexpr std::array kInputVariables = {"KVORUM_PASSWORD_FILE",
-                                        "KVORUM_CACERT",
-                                        "KVORUM_CERT",
-                                        "KVORUM_KEY",
-                                        "KVORUM_CONFIG",
-                                        "KVORUM_TLS",
-                                        "KVORUM_TLS_CERTIFICATE",
-                                        "KVORUM_TLS_KEY",
-                                        "KVORUM_TLS_CA"};
+constexpr std::array kInputVariables = {"KVORUM_PASSWORD_FILE", "KVORUM_REQUIREPASS_FILE",
+                                        "KVORUM_CACERT",        "KVORUM_CERT",
+                                        "KVORUM_KEY",           "KVORUM_CONFIG",
+                                        "KVORUM_TLS",           "KVORUM_TLS_CERTIFICATE",
+                                        "KVORUM_TLS_KEY",       "KVORUM_TLS_CA"};
 
 void collect_files(const CLI::App& command, std::vector<std::string>& inputs,
                    std::vector<std::string>& outputs) {

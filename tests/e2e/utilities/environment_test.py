@@ -98,6 +98,10 @@ class Environment(ServersTest):
         for expected in (1, 2):  # the second start has the saved settings
             self.launch(2, **variables)
             self.assertEqual(self.ready(variables, "--wait", "60s").stdout, "ready\n")
+            # A tool beside the server takes its password, unless it has its own.
+            for login, code in (({}, 0), ({"KVORUM_USER": "nobody"}, 1)):
+                done = run("status", "-p", self.port(2), env={**variables, **login}, check=False)
+                self.assertEqual("NOAUTH" in done.stderr, bool(code), done.stderr)
             with self.connect(2) as connection:
                 self.assertRaisesRegex(RespError, "NOAUTH", connection.ask, "GET", "n")
                 connection.ask("AUTH", "open sesame")

@@ -1,6 +1,7 @@
 #include "app/common/config/trust.h"
 
 #include <filesystem>
+#include <tuple>
 
 #include "app/common/files.h"
 #include "client/login.h"
@@ -27,6 +28,14 @@ Result<void> trust_tls_variables(const Environment& environment) {
   }
   trust_files(*certificate, *key, *ca);
   return {};
+}
+
+Result<void> use_server_password(const Environment& environment) {
+  return environment.password("requirepass").transform([](const std::string& password) {
+    if (!password.empty() && !is_hashed_password(password)) {
+      client::default_to_password(password);
+    }
+  });
 }
 
 }  // namespace
@@ -61,6 +70,7 @@ void trust_nodes(const ClusterConfig& config) {
 }
 
 Result<void> trust_environment(const Environment& environment) {
+  std::ignore = use_server_password(environment);  // a client may be unable to read its file
   if (const auto path = environment.find("config")) {
     // A client may be unable to read it.
     if (const auto config = load_config(*path, environment, false)) {
@@ -82,10 +92,7 @@ Result<void> trust_cluster(const std::string& config_path) {
 
 Result<void> use_server_credentials(const Environment& environment,
                                     const std::string& config_path) {
-  return environment.password("requirepass").and_then([&](const std::string& password) {
-    if (!password.empty() && !is_hashed_password(password)) {
-      client::default_to_password(password);
-    }
+  return use_server_password(environment).and_then([&] {
     return config_path.empty() ? trust_tls_variables(environment) : Result<void>();
   });
 }

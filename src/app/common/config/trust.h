@@ -24,6 +24,7 @@ std::string ca_file_for_clients(const ClusterConfig& config);
 // The nodes' own files, if they have any.
 void trust_nodes(const ClusterConfig& config);
 // The files of a server with this environment: its TLS variables, or those of KVORUM_CONFIG.
+// KVORUM_REQUIREPASS also becomes the password, if the environment has no other login.
 Result<void> trust_environment(const Environment& environment);
 // The files of this configuration. Without a path: of the default local cluster, or of a server
 // with this process's environment.
