@@ -337,6 +337,14 @@ std::size_t line_to_blame(std::string_view text, std::size_t number) {
   return number;
 }
 
+// Whether the line has the form "name value" of a redis.conf, in a file that lists no nodes.
+bool is_redis_directive(std::string_view text, std::string_view line) {
+  const auto blank = std::min(line.find_first_of(" \t"), line.size());
+  const auto value = without_blanks(line.substr(blank));
+  return is_plain_name(std::string(line.substr(0, blank))) && !value.empty() &&
+         !value.starts_with('=') && !text.contains("[[node]]");
+}
+
 // Why the line is no TOML: the usual slips in our words, the others in the parser's.
 std::string explain(std::string_view line, const std::string& what) {
   const auto code = line.substr(0, line.find('#'));  // without its comment
@@ -398,6 +406,12 @@ Result<ClusterConfig> parse_config(const std::string& text, const std::string& f
     }
   } catch (const toml::syntax_error& error) {
     const auto line = line_to_blame(text, line_number(error));
+    if (is_redis_directive(text, line_at(text, line))) {
+      return fail(ErrorCode::kConfig,
+                  "{}:{}: this looks like a redis.conf, which kvorum does not read; it needs a "
+                  "cluster.toml with lines `key = value` (docs/operating/configuration.md)",
+                  file_name, line);
+    }
     return fail(ErrorCode::kConfig, "{}:{}: {}", file_name, line,
                 explain(line_at(text, line), error.what()));
   } catch (const std::exception& error) {

@@ -249,6 +249,15 @@ TEST(Config, BrokenSyntaxIsOneLineWithItsPlace) {
   EXPECT_NE(error_of(""), "none");
 }
 
+TEST(Config, ARedisConfIsNamedAndItsValuesAreNotShown) {
+  for (const auto* line : {"port 6379", "requirepass secret=1", "save \"\"", "bind\t::1\r"}) {
+    EXPECT_EQ(error_of(std::string("# Redis\n") + line + "\nappendonly yes\n"),
+              "c.toml:2: this looks like a redis.conf, which kvorum does not read; it needs a "
+              "cluster.toml with lines `key = value` (docs/operating/configuration.md)");
+  }
+  EXPECT_FALSE(error_of(with("http_port = 9001", "http_port 9001")).contains("redis.conf"));
+}
+
 TEST(Config, AMissingFileIsNamed) {
   const auto config = load_config("/nonexistent/cluster.toml");
   ASSERT_FALSE(config);
