@@ -71,12 +71,13 @@ e2e_sample(merge_lifetimes logout)
 e2e_sample(members adds_and_removes_a_node continues_from_the_best_log)
 e2e_sample(repair flipped_bit)
 e2e_sample(scaling django)
-e2e_sample(tour CourseFormats TrialClusters)
+e2e_sample(tour TrialClusters)
+e2e_sample(course Page)
 check_test(sample/tutorial tour Tutorial)
 e2e_sample(links no_start_waits explicit_unit)
 e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 
-set_tests_properties(e2e/hosts e2e/names e2e/zones
+set_tests_properties(e2e/hosts e2e/names e2e/zones e2e/course e2e/sample/course
                      PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/survival PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)  # about 100 processes
 set_tests_properties(e2e/memory_in_transit PROPERTIES RUN_SERIAL ON)  # it takes all cores

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -86,6 +87,8 @@ struct ServerOptions {
   Duration shutdown_patience = 2s;
   // The data directory is below kOldestVersion, so each peer is dialled before anything is written.
   bool checks_members = false;
+  // Optional. Returns the writer that the node gets in place of a connection's.
+  std::function<ReplyWriter&(node::ConnId, ReplyWriter&)> observe_replies;
   bool handle_signals = true;  // SIGTERM and SIGINT stop run(); SIGHUP reloads TLS files
 };
 

@@ -6,7 +6,13 @@
 
 namespace kvorum::net {
 
-ReplyWriter& Server::reply(node::ConnId conn) { return impl_->clients(conn).reply(conn); }
+ReplyWriter& Server::reply(node::ConnId conn) {
+  auto& writer = impl_->clients(conn).reply(conn);
+  if (const auto& observe = impl_->options().observe_replies) [[unlikely]] {
+    return observe(conn, writer);
+  }
+  return writer;
+}
 
 void Server::omit_reply(node::ConnId conn) {
   auto& port = impl_->clients(conn);

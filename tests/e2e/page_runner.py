@@ -7,8 +7,12 @@ if it has one of these forms:
     COMMAND    # (integer) 2, # (nil)        redis-cli's last reply is exactly that
     COMMAND    # in terminal 2               it runs beside the following commands
     # Terminal 2 prints "text".              that command prints the text, now or soon
-    # Type "text" in terminal 2.             that command, a `kvorum cli`, reads the line
+    # Type "text" in terminal 2.             that command, which has a prompt, reads the line
     # Press Ctrl-C in terminal 2.            that command is stopped
+    # Wait for terminal 2 to finish.         that command exits with 0
+
+`kvorum cli` and `kvorum server ID` get a pseudo-terminal there, and "prints" refers to what follows
+the last typed line.
 
 Any other command must exit with 0 and print no error. A block of the type `text` right after a
 command must appear in its output, where `...` stands for any part of a line. Output that varies
@@ -21,11 +25,13 @@ indented lines in a fenced block are not commands.
 import contextlib
 import os
 import re
+import shlex
 import signal
 import subprocess
 import tempfile
 
 from harness import BINARY, run, wait_for
+from terminal import Terminal
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 # The first alternative skips a fenced block, and yields no command.
@@ -38,6 +44,8 @@ TERMINAL = re.compile(r"(.+) # in terminal (\d)")
 PRINTS = re.compile(r'# Terminal (\d) prints "(.+)"')
 TYPE = re.compile(r'# Type "([^"]+)" in terminal (\d)')
 CTRL_C = re.compile(r"# Press Ctrl-C in terminal (\d)")
+FINISH = re.compile(r"# Wait for terminal (\d) to finish")
+INTERACTIVE = re.compile(r"(kvorum (?:cli|server \d).*) # in terminal (\d)")
 FAILED = re.compile(r"^(ERR|\(error\)|kvorum:|bash:(?!.* Killed )|curl:|visit.py:|Traceback)", re.M)
 END = "the command has ended with"
 
@@ -82,16 +90,19 @@ class PageRunner:
                 os.symlink(os.path.join(ROOT, name), os.path.join(folder, name))
         programs = tempfile.mkdtemp(dir=folder)
         os.symlink(os.path.abspath(BINARY), os.path.join(programs, "kvorum"))
+        self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
+        self.terminals = {}
         self.shell = subprocess.Popen(
             ["bash"], cwd=folder, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, start_new_session=True,
-            env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"})
+            stderr=subprocess.STDOUT, start_new_session=True, env=self.environment)
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
         """Stops what a failed step has left running."""
+        for terminal in self.terminals.values():
+            terminal.close()
         os.killpg(self.shell.pid, signal.SIGKILL)
         self.shell.communicate()
         for folder, _, files in os.walk(self.folder):
@@ -105,7 +116,7 @@ class PageRunner:
     def localized(self, line):
         """The command for the test's ports, also where the page relies on the default one."""
         line = self.replaced(line)
-        if not re.search(" (-p|--data) ", line):
+        if not re.search(r" (-p|--data) |kvorum cli \d", line):
             line = line.replace("kvorum cli", f"kvorum cli -p {self.base}")
         if not re.search(" (--base-port|--links) ", line):
             line = line.replace("cluster start", f"cluster start --base-port {self.base}")
@@ -134,6 +145,25 @@ class PageRunner:
         else:
             check()
 
+    def use_pseudo_terminal(self, line):
+        """Returns whether the line is a step in a pseudo-terminal, which it then takes."""
+        if found := INTERACTIVE.match(line):
+            self.terminals[found[2]] = Terminal(
+                shlex.split(found[1]), os.readlink(f"/proc/{self.shell.pid}/cwd"), self.environment)
+        elif found := TYPE.match(line):
+            self.terminals[found[2]].type(found[1])
+        elif (found := PRINTS.match(line)) and found[1] in self.terminals:
+            self.terminals[found[1]].expect(re.escape(found[2]))
+        elif (found := CTRL_C.match(line) or FINISH.match(line)) and found[1] in self.terminals:
+            terminal = self.terminals[found[1]]
+            code = terminal.interrupt() if found.re is CTRL_C else terminal.process.wait(60)
+            if code != 0:
+                raise AssertionError(f"{line}\nexited with {code}: {terminal.output()}")
+            self.terminals.pop(found[1]).close()
+        else:
+            return False
+        return True
+
     def follow(self, name):
         """Runs a page's commands, and returns the number of stated outcomes that it checked."""
         checked, terminals = 0, {}
@@ -142,6 +172,9 @@ class PageRunner:
                 file.write(self.replaced(source))
         for command, block in steps(page(name)):
             line = self.localized(command)
+            if self.use_pseudo_terminal(line):
+                checked += bool(PRINTS.match(line))
+                continue
             if pattern := stated_output(line, self.replaced(block)):
                 self.expect(line, pattern)
                 checked += 1
@@ -154,11 +187,6 @@ class PageRunner:
                 terminals[found[2]] = found[1]
                 log = f"terminal{found[2]}.log"  # emptied before the next step can read it
                 line = f": >{log}; {found[1]} >{log} 2>&1 & terminal{found[2]}=$!"
-                if re.fullmatch(r"kvorum cli -p \d+ *", found[1]):
-                    keys = f"terminal{found[2]}.in"
-                    line = f"mkfifo {keys}; " + line.replace(" 2>&1 ", f" 2>&1 <>{keys} ")
-            elif found := TYPE.match(line):
-                line = f"timeout 30 tee terminal{found[2]}.in <<<'{found[1]}'"
             elif found := CTRL_C.match(line):
                 line = f"kill $terminal{found[1]} && wait $terminal{found[1]}"
                 # The signal kills these.

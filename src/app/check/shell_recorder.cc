@@ -9,14 +9,13 @@
 #include <csignal>
 #include <cstring>
 #include <fstream>
-#include <limits>
 #include <optional>
 
 #include "app/common/files.h"
 #include "app/common/shell/cli_words.h"
+#include "app/common/shell/history_operation.h"
 #include "app/common/verbs.h"
 #include "base/ascii.h"
-#include "base/parse.h"
 #include "lab/report/run_logs.h"
 #include "lab/runner/requests.h"
 
@@ -50,41 +49,6 @@ std::int64_t wall_clock_ns() {
 std::string recorded_level(ByteView word) {
   const auto level = parse_level(word);
   return level ? to_string(*level) : std::string();
-}
-
-// Empty if histories have no such operation.
-std::optional<lab::Operation> history_operation(std::span<const ByteView> args) {
-  const auto is = [args](ByteView name, std::size_t size) {
-    return args.size() == size && same_word(args[0], name);
-  };
-  const auto is_set_with = [&](ByteView flag) { return is("SET", 4) && same_word(args[3], flag); };
-  lab::Operation operation;
-  if (is("GET", 2)) {
-    operation.op = HistoryOp::kGet;
-  } else if (is("DEL", 2) || is("UNLINK", 2)) {
-    operation.op = HistoryOp::kDelete;
-  } else if (is("SET", 3) || is_set_with("XX") || is("APPEND", 3)) {
-    operation.op = is("APPEND", 3) ? HistoryOp::kAppend : HistoryOp::kPut;
-    operation.value = args[2];
-  } else if (is("SETNX", 3) || is_set_with("NX")) {
-    operation.op = HistoryOp::kCas;
-    operation.value = args[2];
-  } else if (is("KV.CAS", 4)) {
-    operation.op = HistoryOp::kCas;
-    operation.expect = args[2];
-    operation.value = args[3];
-  } else if (is("INCR", 2) || is("DECR", 2) || is("INCRBY", 3) || is("DECRBY", 3)) {
-    const auto by = parse_number<std::int64_t>(args.size() == 3 ? args[2] : "1");
-    if (!by || *by == std::numeric_limits<std::int64_t>::min()) {
-      return std::nullopt;
-    }
-    operation.op = HistoryOp::kIncr;
-    operation.by = lower(args[0]).starts_with("incr") ? *by : -*by;
-  } else {
-    return std::nullopt;
-  }
-  operation.key = args[1];
-  return operation;
 }
 
 // SET NX and SET XX report their condition as OK or nil, which lab::conclude() does not expect.
@@ -133,7 +97,13 @@ std::optional<sim::Request> FileRecorder::request_of(std::span<const ByteView> a
   if (!operation) {
     return std::nullopt;
   }
-  auto request = lab::make_request(*operation, std::nullopt);
+  auto request = lab::make_request({.op = operation->op,
+                                    .key = operation->key,
+                                    .value = operation->value.value_or(""),
+                                    .expect = operation->expect,
+                                    .by = operation->by,
+                                    .level = std::nullopt},
+                                   std::nullopt);
   auto& record = request.record;
   record.client = static_cast<std::uint32_t>(::getpid());
   record.key.insert(0, key_prefix_);

@@ -9,24 +9,27 @@
 #include <cstring>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "app/cli/cli_shell.h"
+#include "app/cli/random_requests.h"
 #include "app/common/address_flags.h"
 #include "app/common/admin/admin.h"
 #include "app/common/config/config.h"
 #include "app/common/config/trust.h"
+#include "app/common/local_cluster/cluster_links.h"
 #include "app/common/shell/cli_session.h"
 #include "app/common/verbs.h"
+#include "base/parse.h"
 
 namespace kvorum::app {
 namespace {
 
-constexpr Duration kReplyMargin = 10s;
-
 struct CliFlags {
   ClusterAddress address;
+  std::optional<std::uint32_t> server;  // the id of a course server
   std::string database;
   std::string level;
   std::string record;
@@ -34,9 +37,43 @@ struct CliFlags {
   std::string rules;
   bool json = false;
   bool table = false;
+  bool random = false;
 };
 
 std::string number_of(const std::string& host) { return host == "localhost" ? "127.0.0.1" : host; }
+
+// The node at this position, and then the others, from the next higher id on.
+void choose_endpoints(ClusterConfig config, std::ptrdiff_t first, CliOptions& options) {
+  options.wait_longer_than(config.request_timeout_ms * 1ms);
+  std::ranges::rotate(config.nodes, config.nodes.begin() + first);
+  options.endpoints.clear();
+  for (const auto& node : config.nodes) {
+    options.node_ids.push_back(node.id.value());
+    options.endpoints.push_back({node.host, node.resp_port});
+  }
+}
+
+// `kvorum cli 2`: the server that `kvorum server 2` has started in this directory.
+Result<void> find_course_server(std::uint32_t id, CliOptions& options) {
+  const auto path = find_server_file();
+  const auto links = path.empty() ? ClusterLinks::default_servers(std::min(id, kMaxNodes))
+                                  : ClusterLinks::read(path, std::nullopt);
+  return links.and_then([](const ClusterLinks& servers) { return servers.new_config({}); })
+      .and_then([&](const ClusterConfig& config) -> Result<void> {
+        std::error_code unreadable;
+        const bool counts_from_zero =
+            links->is_matrix() &&
+            (id == 0 || std::filesystem::exists(course_server_directory(0), unreadable));
+        const std::uint32_t first_id = counts_from_zero ? 0 : 1;
+        if (id < first_id || id - first_id >= links->servers()) {
+          return fail(ErrorCode::kConfig, "there is no server {}: {} {} to {}", id,
+                      path.empty() ? "without a file, ids are" : path + " has the servers",
+                      first_id, path.empty() ? kMaxNodes : links->servers() + first_id - 1);
+        }
+        choose_endpoints(config, id - first_id, options);
+        return trust_environment(Environment(process_variables()));
+      });
+}
 
 // The node asked for, and behind it the others of its cluster, if a cluster.toml names it: from the
 // next higher id on, and round.
@@ -62,7 +99,7 @@ Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
   if (!config) {
     return {};
   }
-  auto nodes = config->nodes;
+  const auto& nodes = config->nodes;
   const auto asked = std::find_if(nodes.begin(), nodes.end(), [&address](const NodeConfig& node) {
     return node.resp_port == address.endpoint.port &&
            number_of(node.host) == number_of(address.endpoint.host);
@@ -70,16 +107,8 @@ Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
   if (asked == nodes.end()) {
     return {};
   }
-  // A delay file raises the nodes' timeout, and they must be the first to give up.
-  options.request_timeout =
-      std::max<Duration>(options.request_timeout, config->request_timeout_ms * 1ms + kReplyMargin);
-  std::rotate(nodes.begin(), asked, nodes.end());
-  for (const auto& node : nodes) {
-    options.node_ids.push_back(node.id.value());
-    if (options.node_ids.size() > 1) {
-      options.endpoints.push_back({node.host, node.resp_port});
-    }
-  }
+  choose_endpoints(*config, asked - nodes.begin(), options);
+  options.endpoints.front() = address.endpoint;
   return {};
 }
 
@@ -106,17 +135,26 @@ int run_commands(CliSession& session, const CliFlags& flags,
   if (!flags.file.empty()) {
     return run_file(session, flags.file);
   }
-  return ::isatty(STDIN_FILENO) == 1 ? run_shell(session)
-                                     : session.run_script(stdin, "standard input");
+  if (flags.random) {
+    return run_random_requests(session);
+  }
+  if (::isatty(STDIN_FILENO) != 1) {
+    return session.run_script(stdin, "standard input");
+  }
+  run_shell(session);
+  return kOk;
 }
 
 int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
   CliOptions options;
-  if (const auto found = find_nodes(flags.address, options); !found) {
+  if (const auto found = flags.server ? find_course_server(*flags.server, options)
+                                      : find_nodes(flags.address, options);
+      !found) {
     return complain(kBadInput, found.error().detail);
   }
-  if (!flags.file.empty() && !command.empty()) {
-    return complain(kBadInput, "--file and a command exclude each other");
+  if ((flags.random || !flags.file.empty()) && !command.empty()) {
+    return complain(kBadInput, fmt::format("{} and a command exclude each other",
+                                           flags.random ? "--random" : "--file"));
   }
   options.discovers_members = command.empty();
   options.json = flags.json;
@@ -163,6 +201,13 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   add_address_flags(cli, flags->address);
   cli->get_option("--config")
       ->description("A cluster.toml with the TLS certificates, and the nodes to fail over to");
+  cli->add_option("ID", flags->server,
+                  "Connect to the server that `kvorum server ID` has started in this directory")
+      ->check([](const std::string& word) {
+        return parse_number<std::uint32_t>(word) ? "" : "must be a number";
+      })
+      ->excludes("--host", "--port", "--url", "--data", "--config");
+  cli->validate_positionals();  // any other argument begins the command
   cli->add_option("-n,--keyspace", flags->database, "Database number or keyspace name (SELECT)");
   cli->add_option("--level", flags->level, "Consistency level of all requests (KV.LEVEL)");
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
@@ -170,6 +215,9 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
                 "Print `search`, `dump` and maps as tables, as on a terminal, also into a pipe")
       ->excludes("--json");
   cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
+  cli->add_flag("--random", flags->random,
+                "Send ten random reads and writes of the keys a to d, about a second apart")
+      ->excludes("--file", "--json");
   cli->add_option("--record", flags->record,
                   "Append the operations on strings to this history for `kvorum check`: CSV if the "
                   "name ends in .csv or .txt, otherwise JSON Lines");
@@ -178,9 +226,9 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
                   "`Send Hello B` sends to node 2")
       ->check(CLI::IsMember({"2015"}));
   cli->footer(
-      "The first argument that is not an option begins the command. A shell or script fails over "
-      "to the members that its node lists. If that node is down from the start, the client tries "
-      "those in --data, which is ./kvorum-data by default.");
+      "The first argument that is neither an option nor ID begins the command. A shell or script "
+      "fails over to the members that its node lists. If that node is down from the start, the "
+      "client tries those in --data, which is ./kvorum-data by default.");
   cli->prefix_command();
   cli->callback([flags, cli, &exit_code] {
     // The parser leaves unknown options in front of the command.

@@ -2,6 +2,7 @@
 
 #include <editline/readline.h>
 #include <fmt/format.h>
+#include <langinfo.h>
 
 #include <clocale>
 #include <cstdlib>
@@ -11,7 +12,6 @@
 #include <vector>
 
 #include "app/common/shell/cli_words.h"
-#include "app/common/verbs.h"
 
 namespace kvorum::app {
 namespace {
@@ -44,17 +44,19 @@ std::string history_path() {
 }
 
 // In the C locale, libedit drops every byte above 127. That locale also applies if none is set, or
-// if the one that is set is not installed.
+// if the one that is set is not installed. Only this thread's locale changes, because a server's
+// results must not depend on it.
 void choose_locale() {
-  const char* const locale = std::setlocale(LC_CTYPE, "");
-  if (locale == nullptr || ByteView(locale) == "C") {
-    std::setlocale(LC_CTYPE, "C.UTF-8");
+  locale_t locale = ::newlocale(LC_CTYPE_MASK, "", nullptr);
+  if (locale == nullptr || ByteView(::nl_langinfo_l(CODESET, locale)) == "ANSI_X3.4-1968") {
+    locale = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", locale);
   }
+  ::uselocale(locale);
 }
 
 }  // namespace
 
-int run_shell(CliSession& session) {
+ShellEnd run_shell(CliSession& session) {
   choose_locale();
   rl_readline_name = "kvorum";
   static char breaks[] = " ";
@@ -68,6 +70,7 @@ int run_shell(CliSession& session) {
   }
   fmt::print("Type help to list the commands, Tab to complete, exit to quit.\n");
   session.connect();
+  auto end = ShellEnd::kEndOfInput;
   while (char* line = ::readline(session.prompt().c_str())) {
     const std::string text = line;
     std::free(line);
@@ -78,13 +81,14 @@ int run_shell(CliSession& session) {
       add_history(text.c_str());
     }
     if (session.run_line(text, {}) == LineResult::kLeave) {
+      end = ShellEnd::kExit;
       break;
     }
   }
   if (!path.empty()) {
     write_history(path.c_str());
   }
-  return kOk;
+  return end;
 }
 
 }  // namespace kvorum::app

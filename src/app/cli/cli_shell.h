@@ -5,6 +5,8 @@
 
 namespace kvorum::app {
 
-int run_shell(CliSession& session);
+enum class ShellEnd : unsigned char { kExit, kEndOfInput };
+
+ShellEnd run_shell(CliSession& session);
 
 }  // namespace kvorum::app

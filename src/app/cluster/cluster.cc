@@ -26,6 +26,15 @@ void add_data(CLI::App* verb, ClusterFlags& flags) {
   verb->add_option("--data", flags.data, "The cluster's directory")->capture_default_str();
 }
 
+void add_logging_flags(CLI::App* start, StartOptions& options) {
+  start->add_flag("--verbose", options.verbose,
+                  "Have the nodes log each request, replicated write, conflict and repair. Without "
+                  "--detach, their logs also appear here");
+  start->add_flag("--record", options.records,
+                  "Have each node append its operations on strings to output_logID.txt in the "
+                  "cluster's directory, for `kvorum check`");
+}
+
 void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, int& exit_code) {
   auto* start =
       cluster->add_subcommand("start", "Start the nodes; the first start bootstraps the cluster");
@@ -49,9 +58,7 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
       ->check(CLI::Range(1u, kMostDatabases));
   start->add_flag("--detach", options.detach,
                   "Return once the cluster serves requests, instead of running until Ctrl-C");
-  start->add_flag("--verbose", options.verbose,
-                  "Have the nodes log each request, replicated write, conflict and repair. Without "
-                  "--detach, their logs also appear here");
+  add_logging_flags(start, options);
   start->add_option("--store", options.store, "rocks (on disk, the default) or mem (for trials)")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(start, options.memory_budget_bytes);

@@ -126,7 +126,7 @@ Result<void> run_demo_session(const Demo& demo, const std::string& folder) {
     ClusterDir dir(path);
     const auto occurred =
         dir.lock(true)
-            .and_then([&] { return dir.set_verbose(true); })
+            .and_then([&] { return dir.set_logging(true, false); })
             .and_then([&] {
               dir.unlock();
               return ProcessStage::start(scenario, path, false);

@@ -5,6 +5,7 @@
 
 #include "app/common/files.h"
 #include "app/common/local_cluster/cluster_links.h"
+#include "lab/scenario/delay_files.h"
 #include "lab/scenario/form.h"
 
 namespace kvorum::app {
@@ -39,6 +40,13 @@ Result<ClusterLinks> ClusterLinks::read(const std::string& path, std::optional<D
   ClusterLinks links;
   links.path_ = path;
   links.ports_ = scenario.ports;
+  const auto format = lab::delay_file_format(*text);
+  links.is_matrix_ = format == lab::DelayFileFormat::kMatrix;
+  if (format == lab::DelayFileFormat::kMachines) {
+    for (const auto port : scenario.ports) {
+      links.http_ports_.push_back(static_cast<std::uint16_t>(port + lab::kMachinePortOffset));
+    }
+  }
   links.rules_ = delay_rules(scenario.delays);
   links.election_timeout_ms_ = formation->election_timeout / 1ms;
   links.heartbeat_ms_ = formation->heartbeat / 1ms;

@@ -46,13 +46,12 @@ void LinksStart::set_delays(node::Node& node) const {
   }
 }
 
-Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Duration> unit,
-                                       NodeId self, const Environment& environment) {
-  const auto links = ClusterLinks::read(path, unit);
-  auto config = links.and_then([](const ClusterLinks& file) { return file.new_config({}); })
-                    .and_then([&](const ClusterConfig& described) {
-                      return parse_config(delay_file_settings(described), path, environment);
-                    });
+Result<LinksStart> prepare_links_start(const ClusterLinks& links, NodeId self,
+                                       const Environment& environment) {
+  const auto path = links.path().empty() ? "the default servers" : links.path();
+  auto config = links.new_config({}).and_then([&](const ClusterConfig& described) {
+    return parse_config(delay_file_settings(described), path, environment);
+  });
   if (!config) {
     return std::unexpected(std::move(config.error()));
   }
@@ -65,8 +64,8 @@ Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Du
   if (!environment.find("cluster")) {
     choose_cluster_id(*config);
   }
-  auto delays = rules_from(self, links->rules(), *config);
-  return LinksStart{std::move(*config), std::move(delays)};
+  auto delays = rules_from(self, links.rules(), *config);
+  return LinksStart{self, std::move(*config), std::move(delays)};
 }
 
 }  // namespace kvorum::app

@@ -13,14 +13,17 @@ class Node;
 
 namespace kvorum::app {
 
+class ClusterLinks;
+
 struct LinksStart {
+  NodeId self;
   ClusterConfig config;
   std::vector<std::string> delays;  // the arguments of KV.FAULT, for each link from this node
 
   void set_delays(node::Node& node) const;
 };
 
-Result<LinksStart> prepare_links_start(const std::string& path, std::optional<Duration> unit,
-                                       NodeId self, const Environment& environment);
+Result<LinksStart> prepare_links_start(const ClusterLinks& links, NodeId self,
+                                       const Environment& environment);
 
 }  // namespace kvorum::app

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <spdlog/details/os.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <array>
@@ -26,6 +27,7 @@ constexpr std::array kLogLevelColors{"\033[37m",   "\033[36m",   "\033[32m",
                                      "\033[1;33m", "\033[1;31m", "\033[1;41m"};
 
 std::atomic<const std::atomic<bool>*> process_log_is_pending = nullptr;
+std::atomic<int> erased_prompt_event = -1;
 std::array<struct sigaction, NSIG> earlier_crash_actions;
 
 // Gives up if the reader has gone, or the disk is full.
@@ -111,6 +113,8 @@ void QueuedLog::drain() {
   }
 }
 
+void QueuedLog::share_terminal(int prompt_was_erased) { erased_prompt_event = prompt_was_erased; }
+
 void QueuedLog::sink_it_(const spdlog::details::log_msg& message) {
   spdlog::memory_buf_t formatted;
   formatter_->format(message, formatted);
@@ -160,7 +164,12 @@ void QueuedLog::write_lines() {
       sink_it_({"", spdlog::level::warn, text});
     }
     lock.unlock();
+    const int prompt = is_terminal_ ? erased_prompt_event.load() : -1;
+    write_log_bytes(descriptor_, prompt >= 0 ? kEraseLine : "");
     write_log_bytes(descriptor_, lines);
+    if (prompt >= 0) {
+      ::eventfd_write(prompt, 1);
+    }
     lock.lock();
   }
 }

@@ -36,6 +36,11 @@ class QueuedLog final : public spdlog::sinks::base_sink<std::mutex> {
   // Gives that log a second to write its pending lines. Safe in a signal handler.
   static void drain();
 
+  static constexpr std::string_view kEraseLine = "\r\033[K";
+  // From now on, a log on a terminal replaces the prompt there with its lines, and then signals
+  // this eventfd, so that the prompt is drawn again. -1: there is no prompt any more.
+  static void share_terminal(int prompt_was_erased);
+
  private:
   void sink_it_(const spdlog::details::log_msg& message) override;
   void flush_() override {}

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "app/common/config/trust.h"
@@ -14,12 +15,16 @@
 #include "app/common/host/load_reporter.h"
 #include "app/common/host/memory_share.h"
 #include "app/server/configured_options.h"
+#include "app/server/course_observer.h"
 #include "app/server/open_files.h"
 #include "app/server/process_figures.h"
 #include "app/server/protection.h"
 #include "app/server/queued_log.h"
+#include "app/server/request_log.h"
 #include "app/server/reserved_ports.h"
+#include "app/server/server_shell.h"
 #include "app/server/trace_file.h"
+#include "base/address.h"
 #include "kv/commands/dump/limits.h"
 #include "net/loop.h"
 #include "node/base/cluster/membership.h"
@@ -105,6 +110,21 @@ std::unique_ptr<LoadReporter> report_loading(const ServerFlags& flags, const Clu
   return std::make_unique<LoadReporter>(*load_progress(), std::move(ports));
 }
 
+void log_servers(const ServerFlags& flags, const ClusterConfig& config, bool is_new) {
+  if (flags.course_id) {
+    spdlog::info("server {} is node {} of {}, at level {}, with its data in {}", *flags.course_id,
+                 flags.node, config.nodes.size(), config.level, flags.data);
+  }
+  if (flags.links.empty()) {
+    spdlog::info("without ./config there are {} servers on the loopback address, ports {} to {}{}",
+                 config.nodes.size(), config.nodes.front().resp_port, config.nodes.back().resp_port,
+                 is_new ? "; a new cluster waits for all of them" : "");
+  } else if (is_new) {
+    spdlog::info("a new cluster waits for all {} servers of {}, so list only those that you start",
+                 config.nodes.size(), flags.links);
+  }
+}
+
 void log_start(const ServerFlags& flags, const ClusterConfig& config, const NodeConfig& self,
                const node::Options& options) {
   spdlog::info(
@@ -119,12 +139,50 @@ void log_start(const ServerFlags& flags, const ClusterConfig& config, const Node
   if (config.io_threads > 0) {
     spdlog::info("I/O threads: {}", *config.io_threads);
   }
-  if (flags.links_start && options.boot == 1) {
-    spdlog::info("a new cluster waits for all {} servers of {}, so list only those that you start",
-                 config.nodes.size(), flags.links);
-  }
   log_fronts(self);
   log_reachability(self, flags.bind, flags.bind_peers, flags.announced);
+  if (flags.links_start) {
+    log_servers(flags, config, options.boot == 1);
+  }
+}
+
+// A server without its log of requests is still of use.
+std::unique_ptr<RequestLog> open_request_log(const ServerFlags& flags, const ClusterConfig& config,
+                                             const node::Identity& identity) {
+  if (flags.record.empty()) {
+    return nullptr;
+  }
+  auto log = RequestLog::open(flags.record, config.cluster);
+  if (!log) {
+    spdlog::warn("{}; the requests are not recorded", log.error().detail);
+    return nullptr;
+  }
+  if (identity.boot == 1 && (*log)->has_earlier_rows()) {
+    spdlog::warn("{} has rows from before this node's first start, which may mislead a check",
+                 flags.record);
+  }
+  return std::move(*log);
+}
+
+net::ServerOptions with_request_log(RequestLog* log, net::ServerOptions options) {
+  if (log != nullptr) {
+    options.observe_replies = std::bind_front(&RequestLog::observe_replies, log);
+  }
+  return options;
+}
+
+int run_node(net::Server& server, node::Node& node, store::Store& store, const ServerFlags& flags,
+             const ClusterConfig& config) {
+  if (flags.links_start) {
+    flags.links_start->set_delays(node);
+  }
+  std::optional<ServerShell> shell;
+  if (flags.course_id && ServerShell::has_terminal()) {
+    const auto host = is_wildcard_host(flags.bind) ? client::Endpoint().host : flags.bind;
+    shell.emplace(client::Endpoint{host, server.client_port()}, config.request_timeout_ms * 1ms);
+  }
+  node::Disk disk(store, [] { return net::Loop::now().mono; });
+  return server.run(node, disk);
 }
 
 }  // namespace
@@ -151,8 +209,10 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   }
   const auto raised = std::make_shared<RaisedSizes>();
   const auto announced = std::make_shared<AnnouncedAddresses>();
-  auto server = net::Server::create(with_member_check(
-      **store, server_options(flags, config, self, *identity, raised, announced)));
+  const auto requests = open_request_log(flags, config, *identity);
+  auto server = net::Server::create(with_request_log(
+      requests.get(), with_member_check(**store, server_options(flags, config, self, *identity,
+                                                                raised, announced))));
   if (!server) {
     return std::unexpected(std::move(server.error()));
   }
@@ -180,13 +240,12 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   trace::ActivityLog activity(self.id, activity_printer());
   const node::Charge log_memory((*server)->memory().shared(), node::MemoryKind::kOutput,
                                 flags.verbose ? QueuedLog::kMemoryBytes : 0);
+  CourseObserver course(requests.get(), activity, flags.verbose);
   options.observer = *trace ? &(*trace)->observer() : flags.verbose ? &activity : nullptr;
+  options.observer = flags.record.empty() ? options.observer : &course;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return std::unexpected(std::move(node.error()));
-  }
-  if (flags.links_start) {
-    flags.links_start->set_delays(**node);
   }
   reporter.reset();
   ports.release();
@@ -194,8 +253,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return std::unexpected(std::move(listening.error()));
   }
   log_start(flags, config, self, options);
-  node::Disk disk(**store, [] { return net::Loop::now().mono; });
-  return (*server)->run(**node, disk);
+  return run_node(**server, **node, **store, flags, config);
 }
 
 }  // namespace kvorum::app

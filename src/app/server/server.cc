@@ -197,7 +197,12 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   }
   if (!ended) {
     spdlog::shutdown();
-    const auto& error = ended.error();
+    auto error = ended.error();
+    if (flags.course_id && error.code == ErrorCode::kConfig && is_data_directory(flags.data)) {
+      error.detail += fmt::format(
+          ". To start over, stop all servers, and remove {} and the others' directories",
+          flags.data);
+    }
     return complain(exit_code_of_failed_start(error),
                     error.detail.empty() ? default_text(error.code) : error.detail);
   }

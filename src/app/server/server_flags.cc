@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <filesystem>
-
 #include "app/common/address_flags.h"
 #include "app/common/config/bootstrap_flags.h"
+#include "app/common/local_cluster/cluster_links.h"
 #include "app/common/unit_flags.h"
+#include "app/server/course_start.h"
 #include "app/server/cpu_share.h"
 #include "app/server/flag_variables.h"
 #include "base/parse.h"
@@ -91,7 +91,7 @@ void add_peer_flags(CLI::App* server, PeerFlags& flags) {
 
 // `kvorum server 1 eventual 2 2`. Each argument becomes the value of a flag. CLI11 processes
 // options in the order of their definition, so these must come first.
-CLI::Option* add_course_arguments(CLI::App* server) {
+CLI::Option* add_course_arguments(CLI::App* server, ServerFlags& flags) {
   const auto add = [server](const char* name, const char* flag, const char* description) {
     return server->add_option_function<std::string>(
         name,
@@ -99,8 +99,8 @@ CLI::Option* add_course_arguments(CLI::App* server) {
         description);
   };
   auto* id = add("ID", "--node",
-                 "Short for --node ID --links FILE, where FILE is ./config.json if that exists, "
-                 "and otherwise ./config");
+                 "Run this course server of ./config.json, of ./config, or else of the default "
+                 "servers on this machine (docs/getting-started/course-systems.md)");
   add("consistency", "--level", "Short for --level");
   add("w", "-W", "Short for -W");
   add("r", "-R", "Short for -R");
@@ -108,23 +108,35 @@ CLI::Option* add_course_arguments(CLI::App* server) {
   id->check([](const std::string& word) {
     return parse_number<std::uint32_t>(word) ? "" : "must be a number; other values need a flag";
   });
-  return id->each([server](const std::string&) {
-    std::error_code unreadable;
+  return id->each([server, &flags](const std::string& word) {
+    flags.course_id = parse_number<std::uint32_t>(word);
     if (auto* links = server->get_option("--links"); links->count() == 0) {
-      links->add_result(std::filesystem::exists("config.json", unreadable) ? "config.json"
-                                                                           : "config");
+      links->add_result(find_server_file());
     }
   });
 }
 
-// --links turns on --init and --faults, unless their variables turn them off.
+Result<LinksStart> find_links_start(ServerFlags& flags) {
+  if (flags.course_id) {
+    return prepare_course_start({*flags.course_id, flags.links, flags.links_unit, flags.data},
+                                flags.environment);
+  }
+  return ClusterLinks::read(flags.links, flags.links_unit).and_then([&](const ClusterLinks& links) {
+    return prepare_links_start(links, NodeId(flags.node), flags.environment);
+  });
+}
+
+// ID and --links turn on --init and --faults, unless their variables turn them off.
 void complete_links_flags(ServerFlags& flags) {
-  auto start =
-      prepare_links_start(flags.links, flags.links_unit, NodeId(flags.node), flags.environment);
+  flags.data = flags.data.empty() ? course_server_directory(flags.node) : flags.data;
+  auto start = find_links_start(flags);
   if (!start) {
     throw CLI::ValidationError(start.error().detail);
   }
-  flags.data = flags.data.empty() ? fmt::format("server{}", flags.node) : flags.data;
+  flags.node = start->self.value();
+  if (flags.course_id && flags.record.empty()) {
+    flags.record = request_log_name(*flags.course_id);
+  }
   flags.init = flags.init || !flags.environment.find("init");
   flags.faults = flags.faults || !flags.environment.find("faults");
   if (!flags.faults && !start->delays.empty()) {
@@ -137,7 +149,7 @@ void complete_links_flags(ServerFlags& flags) {
 }  // namespace
 
 void add_server_flags(CLI::App* server, ServerFlags& flags) {
-  auto* id = add_course_arguments(server);
+  auto* id = add_course_arguments(server, flags);
   server->add_option(
       "--node", flags.node,
       "The node's id in the configuration, or its position in the delay file, from 1");
@@ -145,8 +157,8 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
                      "cluster.toml; docs/cluster.example.toml explains it");
   auto* data = server
                    ->add_option("--data", flags.data,
-                                "The data directory; created if it does not exist. With --links, "
-                                "the default is ./serverID")
+                                "The data directory; created if it does not exist. With ID or "
+                                "--links, the default is ./serverID")
                    ->required();
   auto* init = server->add_flag("--init", flags.init,
                                 "Bootstrap a new cluster if the data directories of all nodes are "
@@ -176,6 +188,7 @@ void add_server_flags(CLI::App* server, ServerFlags& flags) {
   add_io_threads_flag(server, flags.io_threads);
   server->add_flag("--faults", flags.faults, "Allow KV.FAULT");
   server->add_flag("--preview", flags.preview)->group("");  // docs/internals/cluster.md
+  server->add_option("--record", flags.record)->group("");  // for `kvorum cluster start`
   server->add_option("--trace", flags.trace)->group("");    // for `kvorum run` alone
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     add_port_flag(server, kProtocols[i].flag, kProtocols[i].serves, flags.more_ports[i]);
@@ -214,7 +227,7 @@ void complete_server_flags(ServerFlags& flags) {
         "--join excludes --level and the other settings of `main`, which the cluster already has");
   }
   override_main_settings(flags.main, flags.environment);
-  if (!flags.links.empty()) {
+  if (flags.course_id || !flags.links.empty()) {
     complete_links_flags(flags);
   }
 }

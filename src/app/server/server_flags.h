@@ -17,6 +17,7 @@
 namespace kvorum::app {
 
 struct ServerFlags {
+  std::optional<std::uint32_t> course_id;  // the argument ID
   std::uint32_t node = 0;
   std::string config;
   std::string data;
@@ -42,8 +43,10 @@ struct ServerFlags {
   bool verbose = false;
   bool preview = false;
   std::string trace;
+  std::string record;  // the log of requests; empty: none
   MainWords main;
-  std::string links;  // a delay file, which takes the place of `config`
+  // A delay file, which takes the place of `config`. Empty with `course_id`: the default servers.
+  std::string links;
   std::optional<Duration> links_unit;
   std::optional<LinksStart> links_start;  // what --links has led to
   JoinFlags join;

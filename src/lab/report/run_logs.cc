@@ -7,8 +7,8 @@
 #include <limits>
 #include <string_view>
 
-#include "base/percent.h"
 #include "base/shown_text.h"
+#include "model/history_csv.h"
 
 namespace kvorum::lab {
 namespace {
@@ -60,30 +60,12 @@ std::vector<Moment> moments(const RunRecord& record, NodeId server) {
   return out;
 }
 
-std::string value_of(const Moment& moment) {
-  const auto& operation = *moment.operation;
-  if (operation.op == HistoryOp::kIncr && !moment.answer) {
-    return fmt::to_string(operation.by);
-  }
-  const bool has = operation.op != HistoryOp::kDelete &&
-                   (operation.op != HistoryOp::kGet || moment.answer) && operation.value;
-  const auto value = has ? log_field(*operation.value) : std::string();
-  if (operation.op != HistoryOp::kCas) {
-    return value;
-  }
-  const auto expect = operation.expect ? log_field(*operation.expect) : std::string();
-  return moment.answer && operation.ended == Ended::kFailed ? "," : value + ',' + expect;
-}
-
 std::int64_t unix_ms(const RunRecord& record, const Moment& moment) {
   return record.began_ms + moment.at_ns / kNsPerMs;
 }
 
 std::string old_line(const RunRecord& record, const Moment& moment, std::int64_t ms) {
-  const auto& operation = *moment.operation;
-  return fmt::format("{},{},{},{},{},{},{}", record.began_ms, operation.client,
-                     kvorum::to_string(operation.op), log_field(operation.key), ms,
-                     moment.answer ? "resp" : "req", value_of(moment));
+  return csv_row(fmt::to_string(record.began_ms), *moment.operation, ms, moment.answer);
 }
 
 }  // namespace

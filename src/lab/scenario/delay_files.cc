@@ -1,4 +1,7 @@
 // Delays of links out of the files of older systems.
+#include "lab/scenario/delay_files.h"
+
+#include <algorithm>
 #include <sstream>
 
 #include "base/address.h"
@@ -155,6 +158,32 @@ Result<void> read_server_list(const std::string& text, Duration unit, Scenario& 
   return fit(ports, std::move(delays), scenario);
 }
 
+Result<void> read_machine_list(const std::string& text, Scenario& scenario) {
+  Problem problem;
+  std::vector<std::uint16_t> ports;
+  std::istringstream stream(text);
+  std::size_t number = 0;
+  for (std::string line; std::getline(stream, line) && !problem.found();) {
+    const auto at = fmt::format("line {}", ++number);
+    const auto words = split_words(line);
+    if (words.empty()) {
+      continue;
+    }
+    const auto port = parse_port(split_host_port(words[0]).port.value_or("")).value_or(0);
+    const auto data_port = static_cast<std::uint16_t>(port - kMachinePortOffset);
+    if (words.size() != 1 || port <= kMachinePortOffset) {
+      problem.add(at, "must be a server's 'host:port', with an HTTP port above {}",
+                  kMachinePortOffset);
+    } else if (std::ranges::contains(ports, data_port)) {
+      problem.add(at, "two servers have port {}", port);
+    } else if (ports.size() == kMostServers) {
+      problem.add("", "has more than {} servers", kMostServers);
+    }
+    ports.push_back(data_port);
+  }
+  return problem.found() ? Result<void>(problem.error()) : fit(ports, {}, scenario);
+}
+
 Result<void> read_delay_matrix(const std::string& text, Duration unit, Scenario& scenario) {
   const auto json = parse_json(text);
   if (!json) {
@@ -210,11 +239,29 @@ bool is_delay_matrix(const std::string& text) {
 
 }  // namespace
 
+DelayFileFormat delay_file_format(const std::string& text) {
+  const auto content = without_comments(text);
+  const auto words = split_words(content);
+  // An IPv6 address begins with a bracket, as a JSON array does.
+  if (!words.empty() && words[0].contains(':') &&
+      words[0].find_first_of("{\"") == std::string::npos) {
+    return DelayFileFormat::kMachines;
+  }
+  return is_delay_matrix(content) ? DelayFileFormat::kMatrix : DelayFileFormat::kServerList;
+}
+
 Result<void> read_delay_file(const std::string& text, std::optional<Duration> unit,
                              Scenario& scenario) {
   const auto content = without_comments(text);
-  return is_delay_matrix(content) ? read_delay_matrix(content, unit.value_or(1ms), scenario)
-                                  : read_server_list(content, unit.value_or(1s), scenario);
+  switch (delay_file_format(text)) {
+    case DelayFileFormat::kMatrix:
+      return read_delay_matrix(content, unit.value_or(1ms), scenario);
+    case DelayFileFormat::kMachines:
+      return read_machine_list(content, scenario);
+    case DelayFileFormat::kServerList:
+      break;
+  }
+  return read_server_list(content, unit.value_or(1s), scenario);
 }
 
 }  // namespace kvorum::lab

@@ -76,6 +76,18 @@ TEST(ServerList, MustHoldEachNodeOfAScenario) {
   EXPECT_TRUE(scenario->ports.empty());
 }
 
+TEST(MachineList, NamesHttpPortsAndNoDelays) {
+  Scenario scenario;
+  ASSERT_TRUE(read_delay_file("[::1]:5001 \r\n\n# b\nlocalhost:5000", std::nullopt, scenario));
+  EXPECT_THAT(scenario.ports, ElementsAre(3001, 3000));
+  EXPECT_TRUE(scenario.delays.empty());
+  for (const auto* line : {"b", "b:80", "b:5001 c:5002"}) {
+    EXPECT_EQ(list_error(std::string("a:5000\n") + line),
+              "line 2: must be a server's 'host:port', with an HTTP port above 2000");
+  }
+  EXPECT_EQ(list_error("a:5000\nb:5000"), "line 2: two servers have port 5000");
+}
+
 TEST(DelayMatrix, DrawsEachFromZeroToTwiceItsMean) {
   Scenario scenario;
   ASSERT_TRUE(read_delay_file(

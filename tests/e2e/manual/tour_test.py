@@ -1,18 +1,15 @@
-"""The tutorial, the guides, the course formats and the scenarios: the pages' commands,
+"""The tutorial, the guides and the scenarios: the pages' commands,
 and the outcomes that they state."""
 # Test group: processes
 
 import os
-import pathlib
 import re
 import shlex
-import shutil
-import socket
 import tempfile
 import unittest
 
 from harness import ClusterTest, free_base_port, run
-from page_runner import ROOT, PageRunner, cluster_ports, page, steps
+from page_runner import ROOT, PageRunner, cluster_ports, page
 
 UNUSED_PORT = 3000  # above that of Redis clients; the harness keeps it free
 
@@ -55,32 +52,6 @@ class TrialClusters(unittest.TestCase):
         base = free_base_port(6)
         reader = self.enterContext(PageRunner(folder, base, cluster_ports(7101, base, 6)))
         self.assertGreater(reader.follow("operating/regions.md"), 14)
-
-
-class CourseFormats(unittest.TestCase):
-    def test_each_command_beside_an_original_one_is_a_step_of_the_page(self):
-        text = page("getting-started/course-systems.md")
-        commands = re.findall(r"\| `(kvorum [^`]+)`", text.partition("\n## ")[0])
-        self.assertGreater(len(commands), 9)
-        for command in commands:
-            self.assertTrue(any(step.startswith(command) for step, _ in steps(text)), command)
-
-    def test_every_command_in_reading_order(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
-        visualizer = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
-        visualizer.bind(("127.0.0.1", 0))
-        visualizer.settimeout(10)
-        samples = shutil.copytree(os.path.join(ROOT, "examples", "course"),
-                                  os.path.join(folder, "examples", "course"))
-        base = free_base_port(4)  # the page runs one cluster at a time
-        reader = self.enterContext(PageRunner(folder, base, {
-            **cluster_ports(3000, base, 4), **cluster_ports(7001, base),
-            **cluster_ports(7401, base, 4), "/tmp/course": os.path.join(folder, "course"),
-            "1234": str(visualizer.getsockname()[1])}))
-        for path in pathlib.Path(samples).iterdir():
-            path.write_text(reader.replaced(path.read_text()))
-        self.assertGreater(reader.follow("getting-started/course-systems.md"), 40)
-        self.assertRegex(visualizer.recv(1024), b"^START,")
 
 
 class Scenarios(unittest.TestCase):

@@ -26,6 +26,16 @@ namespace fs = std::filesystem;
 constexpr std::streamoff kLogTail = 4096;
 constexpr const char* kZonesFile = "zones.txt";
 constexpr const char* kVerboseMarker = "verbose";
+constexpr const char* kRecordMarker = "record";
+
+Result<void> set_cluster_marker(const fs::path& path, bool is_set) {
+  if (is_set) {
+    return replace_file(path, "");
+  }
+  std::error_code error;
+  fs::remove(path, error);
+  return error ? fail(ErrorCode::kIo, "{}: {}", path.string(), error.message()) : Result<void>();
+}
 
 void erase_node_table(std::string& text, NodeId node) {
   constexpr std::string_view kHeader = "\n[[node]]";
@@ -197,14 +207,10 @@ std::optional<Process> ClusterDir::find(NodeId node) const {
   return Process::find(pid, {"--data", data_path(node)});
 }
 
-Result<void> ClusterDir::set_verbose(bool verbose) const {
-  if (verbose) {
-    return replace_file((root_ / kVerboseMarker).string(), "");
-  }
-  std::error_code error;
-  fs::remove(root_ / kVerboseMarker, error);
-  return error ? fail(ErrorCode::kIo, "{}: {}", (root_ / kVerboseMarker).string(), error.message())
-               : Result<void>();
+Result<void> ClusterDir::set_logging(bool verbose, bool records) const {
+  return set_cluster_marker(root_ / kVerboseMarker, verbose).and_then([&] {
+    return set_cluster_marker(root_ / kRecordMarker, records);
+  });
 }
 
 Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string& join) const {
@@ -227,6 +233,9 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
   }
   if (std::error_code unreadable; fs::exists(root_ / kVerboseMarker, unreadable)) {
     command.push_back("--verbose");
+  }
+  if (std::error_code unreadable; fs::exists(root_ / kRecordMarker, unreadable)) {
+    command.insert(command.end(), {"--record", (root_ / request_log_name(node.value())).string()});
   }
   if (!join.empty()) {
     command.insert(command.end(), {"--join", join});

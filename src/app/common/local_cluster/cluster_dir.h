@@ -15,6 +15,11 @@
 
 namespace kvorum::app {
 
+// The file to which a server appends its requests.
+inline std::string request_log_name(std::uint32_t id) {
+  return "output_log" + std::to_string(id) + ".txt";
+}
+
 class ClusterDir {
  public:
   explicit ClusterDir(const std::string& path);
@@ -26,8 +31,8 @@ class ClusterDir {
   std::string trace_path(NodeId node) const { return file(node, ".trace").string(); }
   // Servers that start from now on record their events there.
   void enable_traces() { traces_ = true; }
-  // Whether servers get --verbose, also those that later commands start.
-  Result<void> set_verbose(bool verbose) const;
+  // Whether servers get --verbose and --record, also those that later commands start.
+  Result<void> set_logging(bool verbose, bool records) const;
   bool has_config() const {
     std::error_code unreadable;
     return std::filesystem::exists(config_path(), unreadable);

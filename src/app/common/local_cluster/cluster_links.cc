@@ -13,6 +13,12 @@
 
 namespace kvorum::app {
 
+ClusterLinks ClusterLinks::default_servers(std::uint32_t count) {
+  ClusterLinks links;
+  links.ports_.resize(std::max(count, 2U));
+  return links;
+}
+
 Result<ClusterConfig> ClusterLinks::new_config(StartOptions options) const {
   std::set<std::uint16_t> used;
   for (const auto port : ports_) {
@@ -24,6 +30,12 @@ Result<ClusterConfig> ClusterLinks::new_config(StartOptions options) const {
   options.nodes = static_cast<std::uint32_t>(ports_.size());
   if (!used.empty()) {
     options.base_port = *used.begin();
+  }
+  for (const auto port : http_ports_) {
+    if (!used.insert(port).second) {
+      return fail(ErrorCode::kConfig, "{}: port {} is the data port of another server", path_,
+                  port);
+    }
   }
   auto config = app::new_config(options);
   if (!config) {
@@ -43,7 +55,11 @@ Result<ClusterConfig> ClusterLinks::new_config(StartOptions options) const {
       keep_free(node.resp_port);
     }
     keep_free(node.peer_port);
-    keep_free(node.http_port);
+    if (http_ports_.empty()) {
+      keep_free(node.http_port);
+    } else {
+      node.http_port = http_ports_[i];
+    }
     for (const auto& kind : kDiscoveryPorts) {
       keep_free(node.*kind.field);
     }
@@ -76,6 +92,19 @@ Result<void> ClusterLinks::check_fits(const ClusterConfig& config,
   }
   return {};
 }
+
+std::string find_server_file() {
+  for (const char* const path : {"config.json", "config"}) {
+    std::error_code unreadable;
+    const auto file = std::filesystem::status(path, unreadable);
+    if (std::filesystem::exists(file) && !std::filesystem::is_directory(file)) {
+      return path;
+    }
+  }
+  return {};
+}
+
+std::string course_server_directory(std::uint32_t id) { return fmt::format("server{}", id); }
 
 std::vector<std::string> rules_from(NodeId node, const std::string& rules,
                                     const ClusterConfig& config) {

@@ -16,6 +16,12 @@ namespace kvorum::app {
 class ClusterLinks {
  public:
   static Result<ClusterLinks> read(const std::string& path, std::optional<Duration> unit);
+  // Without a file: this many servers, but at least two, on the default ports and without delays.
+  static ClusterLinks default_servers(std::uint32_t count);
+
+  const std::string& path() const { return path_; }  // empty: the default servers
+  std::uint32_t servers() const { return static_cast<std::uint32_t>(ports_.size()); }
+  bool is_matrix() const { return is_matrix_; }
 
   // The configuration of a new cluster, with timeouts that are long enough for the delays.
   Result<ClusterConfig> new_config(StartOptions options) const;
@@ -27,12 +33,20 @@ class ClusterLinks {
 
  private:
   std::string path_;
-  std::vector<std::uint16_t> ports_;  // by node; 0: the file names none
+  std::vector<std::uint16_t> ports_;       // by node; 0: the file names none
+  std::vector<std::uint16_t> http_ports_;  // by node; empty: the file names none
+  bool is_matrix_ = false;
   std::string rules_;
   std::int64_t election_timeout_ms_ = 0;
   std::int64_t heartbeat_ms_ = 0;
   std::int64_t request_timeout_ms_ = 0;
 };
+
+// Where `kvorum server ID` and `kvorum cli ID` find the servers: ./config.json, or else ./config.
+// Empty if neither exists.
+std::string find_server_file();
+// The default data directory of `kvorum server ID`.
+std::string course_server_directory(std::uint32_t id);
 
 // The lines of `rules` for the links from this node to the others of the cluster.
 std::vector<std::string> rules_from(NodeId node, const std::string& rules,

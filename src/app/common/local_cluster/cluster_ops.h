@@ -34,6 +34,7 @@ struct StartOptions {
   PerDiscoveryPort<std::uint16_t> discovery_ports{};  // the first one to try; 0: none
   bool detach = false;
   bool verbose = false;
+  bool records = false;
 };
 
 Result<ClusterConfig> new_config(const StartOptions& options);

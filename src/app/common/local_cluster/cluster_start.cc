@@ -216,6 +216,10 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config,
   if (options.verbose && options.detach) {
     fmt::print("Watch:  tail -f {}/node*.log\n", shell_word(dir.shown()));
   }
+  if (options.records) {
+    fmt::print("Check:  {} check {}/{}\n", program, shell_word(dir.shown()),
+               request_log_name(config.nodes[0].id.value()));
+  }
   fmt::print("Stop:   {}{} cluster stop{}\n", options.detach ? "" : "Ctrl-C, or ", program, data);
   std::fflush(stdout);
 }
@@ -443,8 +447,8 @@ int cluster_start(const StartOptions& options) {
       return complain(kFailed, *taken);
     }
   }
-  if (const auto locked = dir.lock(true).and_then([&] { return dir.set_verbose(options.verbose); });
-      !locked) {
+  const auto set_logging = [&] { return dir.set_logging(options.verbose, options.records); };
+  if (const auto locked = dir.lock(true).and_then(set_logging); !locked) {
     return complain(kFailed, locked.error().detail);
   }
   if (!exists) {

@@ -323,6 +323,10 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
 
 void CliSender::set_prelude() {
   auto prelude = levels_;
+  if (!name_.empty()) {
+    const ByteView set_name[] = {"CLIENT", "SETNAME", name_};
+    wire::append_request(set_name, prelude.emplace_back());
+  }
   if (!keyspace_.empty()) {
     const ByteView select[] = {"SELECT", keyspace_};
     wire::append_request(select, *prelude.emplace(prelude.begin()));

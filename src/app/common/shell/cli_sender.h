@@ -37,6 +37,12 @@ class CliSender {
   // Makes every connection begin with this SELECT or KV.LEVEL.
   void preset(std::span<const ByteView> args) { remember_settings(args, true); }
 
+  // Makes every connection begin with CLIENT SETNAME, unless the name is empty.
+  void set_name(const std::string& name) {
+    name_ = name;
+    set_prelude();
+  }
+
   // Whether the connection's keyspace is leaderless. Asks a node if need be; an error reply is in
   // `refused`.
   Result<bool> is_leaderless(std::optional<wire::Reply>& refused);
@@ -79,6 +85,7 @@ class CliSender {
   std::size_t member_request_ = 0;                   // in kMemberRequests
   std::optional<std::size_t> streaming_connection_;  // after SUBSCRIBE or MONITOR
   std::function<void(const std::string&)> say_;
+  Bytes name_;
   Bytes login_;     // the last successful AUTH
   Bytes keyspace_;  // of the last successful SELECT, to begin a new connection with
   std::vector<Bytes> levels_;

@@ -1,6 +1,7 @@
 // The shell without its terminal: takes lines, talks to the cluster, prints what came of them.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <string>
@@ -24,6 +25,13 @@ struct CliOptions {
   bool terminal = false;
   bool tables = false;  // for `search`, `dump` and maps
   bool discovers_members = false;
+  std::string client_name = {};  // for CLIENT SETNAME; empty: none
+
+  // A delay file raises the nodes' timeout, and they must be the first to give up.
+  void wait_longer_than(Duration node_timeout) {
+    constexpr Duration kReplyMargin = 10s;
+    request_timeout = std::max(request_timeout, node_timeout + kReplyMargin);
+  }
 };
 
 enum class LineResult : unsigned char {
@@ -40,7 +48,9 @@ class CliSession {
         sender_({.endpoints = options.endpoints, .request_timeout = options.request_timeout},
                 options.node_ids, [this](const std::string& text) { say(text); }),
         out_(out),
-        err_(err) {}
+        err_(err) {
+    sender_.set_name(options.client_name);
+  }
 
   void set_recorder(ShellRecorder& recorder) { recorder_ = &recorder; }
 

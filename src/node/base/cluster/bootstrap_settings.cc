@@ -10,6 +10,7 @@
 #include "base/codec.h"
 #include "model/levels/level_table.h"
 #include "model/main_words.h"
+#include "node/base/cluster/stored_settings.h"
 
 namespace kvorum::node {
 namespace {
@@ -69,7 +70,22 @@ std::optional<SettingDifference> compare_setting(const std::string& name, const 
   return difference;
 }
 
+SettingValues decode_bootstrap_settings(ByteView record) {
+  SettingValues settings;
+  for (Reader reader(record); reader.ok() && !reader.done();) {
+    const std::string name(reader.bytes());
+    settings[name] = reader.bytes();
+  }
+  return settings;
+}
+
 }  // namespace
+
+Result<SettingValues> read_bootstrap_settings(const store::Store& store) {
+  return store.record(kBootstrapSettingsRecord).transform([](const auto& stored) {
+    return stored ? decode_bootstrap_settings(*stored) : SettingValues();
+  });
+}
 
 Result<void> BootstrapSettings::open(const store::Store& store) {
   const auto stored = store.record(kBootstrapSettingsRecord);
@@ -82,10 +98,7 @@ Result<void> BootstrapSettings::open(const store::Store& store) {
     is_due_ = true;
     return {};
   }
-  for (Reader reader(**stored); reader.ok() && !reader.done();) {
-    const std::string name(reader.bytes());
-    accepted_[name] = reader.bytes();
-  }
+  accepted_ = decode_bootstrap_settings(**stored);
   std::ranges::set_difference(settings, accepted_, std::inserter(changed_, changed_.end()));
   return metadata_.is_formed() ? check(false) : Result<void>();
 }

@@ -1,0 +1,190 @@
+#include "app/server/request_log.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include "app/common/shell/history_operation.h"
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "base/words.h"
+#include "commands/command_table.h"
+#include "commands/prefixes.h"
+#include "health/node_status.h"
+#include "model/history_csv.h"
+#include "node/base/session/reply_filter.h"
+#include "node/base/session/session.h"
+
+namespace kvorum::app {
+namespace {
+
+// 0 if the file has no rows.
+std::uint32_t highest_logged_client(const std::string& path) {
+  std::uint32_t highest = 0;
+  if (std::error_code unreadable; !std::filesystem::is_regular_file(path, unreadable)) {
+    return highest;
+  }
+  std::ifstream file(path);
+  for (std::string line; std::getline(file, line);) {
+    ByteView cells = line;
+    take_until(cells, ',');
+    highest = std::max(highest, parse_number<std::uint32_t>(take_until(cells, ',')).value_or(0));
+  }
+  return highest;
+}
+
+}  // namespace
+
+// Passes a connection's replies on, and notes the value of the current one.
+class RequestLog::ReplyValues final : public node::ReplyFilter {
+ public:
+  struct Noted {
+    std::size_t values = 0;  // more than one: siblings
+    std::optional<std::string> last;
+  };
+
+  Noted take() { return std::exchange(noted_, {}); }
+
+  void status(ByteView text) override {
+    note(text);
+    client_->status(text);
+  }
+  void integer(std::int64_t value) override {
+    note(fmt::to_string(value));
+    client_->integer(value);
+  }
+  void bulk(ByteView bytes) override {
+    note(bytes);
+    client_->bulk(bytes);
+  }
+  void bulk_parts(std::span<const ByteView> parts) override {
+    note(fmt::to_string(fmt::join(parts, "")));
+    client_->bulk_parts(parts);
+  }
+  std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override {
+    if (done == 0) {
+      note(bytes);
+    }
+    return client_->bulk_slice(bytes, done, most);
+  }
+  void nil() override {
+    noted_ = {noted_.values + 1, std::nullopt};
+    client_->nil();
+  }
+  void receipt_ahead(const Receipt& receipt) override { client_->receipt_ahead(receipt); }
+  void expect(std::size_t bytes) override { client_->expect(bytes); }
+
+ private:
+  void note(ByteView value) { noted_ = {noted_.values + 1, std::string(value)}; }
+
+  Noted noted_;
+};
+
+// Any other request only discards its reply's value, so that it is not taken for the next one's.
+class RequestLog::Operation final : public node::RequestTrace {
+ public:
+  Operation(RequestLog& log, std::shared_ptr<ReplyValues> replies,
+            std::optional<HistoryRecord> record)
+      : log_(log), replies_(std::move(replies)), record_(std::move(record)) {}
+
+  void on_replied(const node::Session& session, const node::Pending& pending,
+                  std::optional<ErrorCode> error) override {
+    auto [values, value] = replies_->take();
+    if (!record_ || error || pending.row == nullptr || values != 1) {
+      return;
+    }
+    if (record_->op == HistoryOp::kGet || record_->op == HistoryOp::kIncr) {
+      record_->value = std::move(value);
+    } else if (record_->op == HistoryOp::kCas) {
+      record_->ended = value.value_or("0") == "0" ? Ended::kFailed : Ended::kOk;
+    } else if (!value) {
+      return;  // SET XX has found no key
+    }
+    log_.append(*record_, true);
+    auto& idle = log_.idle_clients_;
+    idle[session.id] = record_->client;
+    if (idle.size() > kMaxIdleClients) {
+      idle.erase(idle.begin());
+    }
+  }
+
+ private:
+  RequestLog& log_;
+  const std::shared_ptr<ReplyValues> replies_;
+  std::optional<HistoryRecord> record_;
+};
+
+Result<std::unique_ptr<RequestLog>> RequestLog::open(const std::string& path, ClusterId cluster) {
+  auto log = std::make_unique<RequestLog>();
+  log->path_ = path;
+  log->session_ = fmt::to_string(cluster.value());
+  log->last_client_ = highest_logged_client(path);
+  log->has_earlier_rows_ = log->last_client_ > 0;
+  log->file_.open(path, std::ios::app | std::ios::binary);
+  if (!log->file_) {
+    return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
+  }
+  return log;
+}
+
+std::unique_ptr<node::RequestTrace> RequestLog::on_request(const node::Session& session,
+                                                           std::span<const ByteView> args) {
+  if (!file_ || session.login.user == nullptr) {
+    return nullptr;
+  }
+  const node::Invocation call(args);
+  const auto command = call.innermost();
+  const bool is_probe = command.args.size() > 1 && command.args[1] == status::kProbeKey;
+  auto record = is_probe ? std::nullopt : history_operation(command.args);
+  if (record) {
+    record->client = take_client_number(session.id);
+    if (session.keyspace != KeyspaceId(0)) {
+      record->key.insert(0, fmt::format("{}/", session.keyspace.value()));
+    }
+    append(*record, false);
+    // The replies of these do not tell whether they took effect.
+    if (session.transaction.is_open() || !call.wrappers() || call.wrappers()->if_version) {
+      record.reset();
+    }
+  } else if (!is_probe && command.spec != nullptr && command.spec->has(cmd::kWrite) &&
+             command.spec->handler == node::Handler::kData &&
+             !std::exchange(has_warned_of_writes_, true)) {
+    spdlog::warn("{} has no row for {}, so its history may lack writes", path_,
+                 upper(command.spec->name));
+  }
+  auto& replies = writers_[session.id];
+  if (replies == nullptr) {
+    replies = std::make_shared<ReplyValues>();
+  }
+  return std::make_unique<Operation>(*this, replies, std::move(record));
+}
+
+ReplyWriter& RequestLog::observe_replies(node::ConnId conn, ReplyWriter& writer) {
+  const auto found = writers_.find(conn);
+  return found == writers_.end() ? writer : found->second->around(writer);
+}
+
+void RequestLog::release_writers() {
+  std::erase_if(writers_, [](const auto& entry) { return entry.second.use_count() == 1; });
+}
+
+std::uint32_t RequestLog::take_client_number(node::ConnId conn) {
+  const auto idle = idle_clients_.extract(conn);
+  return idle ? idle.mapped() : ++last_client_;
+}
+
+void RequestLog::append(const HistoryRecord& record, bool is_response) {
+  const auto now_ms = std::chrono::system_clock::now().time_since_epoch() / 1ms;
+  if (file_ && !(file_ << csv_row(session_, record, now_ms, is_response) + '\n' << std::flush)) {
+    spdlog::warn("{}: {}; the log of requests ends here", path_, std::strerror(errno));
+  }
+}
+
+}  // namespace kvorum::app

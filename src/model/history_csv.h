@@ -1,0 +1,17 @@
+// The rows of a CSV history, such as output_log1.txt (docs/reference/histories.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "model/history.h"
+
+namespace kvorum {
+
+// "session,client,op,key,ms,req|resp,value", without a newline. A cas has an eighth cell with the
+// value that it expected. Both values are empty in the response if its comparison failed.
+std::string csv_row(std::string_view session, const HistoryRecord& record, std::int64_t unix_ms,
+                    bool is_response);
+
+}  // namespace kvorum
