@@ -4,6 +4,7 @@
 import fcntl
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -12,8 +13,9 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 JOBS = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", "2")  # a compiler takes up to 3 GB
 # The last release, which upgrades live, and the one before it, which is refused.
-COMMITS = ("f76418126142", "c1920375e683")
-COMPILER = "-DCMAKE_CXX_COMPILER=/usr/bin/g++"  # Debian's, for which they were written
+COMMITS = ("ba097f6945ef", "f76418126142")
+# Releases up to 0.8.0 were written for Debian's compiler.
+OPTIONS = {"f76418126142": ["-DCMAKE_CXX_COMPILER=/usr/bin/g++"]}
 
 
 def build(commit: str, program: pathlib.Path) -> None:
@@ -24,10 +26,14 @@ def build(commit: str, program: pathlib.Path) -> None:
                            "name the released programs in KVORUM_RELEASED")
     with tempfile.TemporaryDirectory(dir=program.parent) as tree:
         subprocess.run(["tar", "-x"], input=source.stdout, cwd=tree, check=True)
-        subprocess.run(["cmake", "--preset", "release", COMPILER], cwd=tree, check=True)
+        subprocess.run(["cmake", "--preset", "release", *OPTIONS.get(commit, [])],
+                       cwd=tree, check=True)
         subprocess.run(["cmake", "--build", "build/release", "--target", "kvorum", "-j", JOBS],
                        cwd=tree, check=True)
-        pathlib.Path(tree, "build/release/src/app/kvorum").rename(program)
+        built = pathlib.Path(tree, "build/release/src")
+        if (built / "lib").exists():  # the program loads its C++ library from ../lib
+            shutil.copytree(built / "lib", program.parent.with_name("lib"), dirs_exist_ok=True)
+        (built / "app/kvorum").rename(program)
 
 
 def release(age: int = 0) -> str:
@@ -35,7 +41,7 @@ def release(age: int = 0) -> str:
     named = [path for path in os.environ.get("KVORUM_RELEASED", "").split(":") if path]
     if age < len(named):
         return named[age]
-    program = CACHE / "kvorum" / "releases" / COMMITS[age] / "kvorum"
+    program = CACHE / "kvorum" / "releases" / COMMITS[age] / "bin" / "kvorum"
     program.parent.mkdir(parents=True, exist_ok=True)
     with open(program.with_name("lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -355,7 +355,7 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   }
   answer.cut = partition.stable.cut();
   answer.refilling = partition.is_refilling();
-  if (message.time) {  // this node may not know yet that the cluster version allows it
+  if (message.time) {
     answer.time = self.clock.range();
   }
   if (message.wants_cover) {

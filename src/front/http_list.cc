@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "base/checksum.h"
-#include "base/parse.h"
 #include "front/api_json.h"
 #include "front/http_range.h"
 #include "front/json_value.h"
@@ -20,10 +19,6 @@ Bytes encode_list_cursor(ByteView key) {
 }
 
 Result<Bytes> decode_list_cursor(ByteView cursor) {
-  if (parse_number<std::uint64_t>(cursor)) {
-    return fail(ErrorCode::kInvalidCursor,
-                "numeric cursors are from an earlier release: start again without a cursor");
-  }
   Bytes text(cursor.substr(std::min(cursor.size(), encode_list_cursor({}).size())));
   std::ranges::replace(text, '-', '+');
   std::ranges::replace(text, '_', '/');

@@ -114,7 +114,7 @@ void write_replica(const wire::Reply& replica, const KnownType& known, JsonWrite
     write_version(replica.elements[i], known, json);
   }
   json.end_array();
-  // Leaderless records end with the version vector, unless the node runs an earlier release.
+  // Leaderless records end with the version vector.
   if (const auto& vector = element_at(element_at(replica, 1), 4).elements; !vector.empty()) {
     json.key("vector").begin_array();
     for (const auto& seen : vector) {

@@ -235,12 +235,11 @@ void add_healing(const HealthFacts& facts, std::vector<Problem>& problems) {
                             "healing is doing or waiting for."});
 }
 
-// Nodes of earlier releases do not report their version.
 void add_mixed_versions(const HealthFacts& facts, std::vector<Problem>& problems) {
   std::map<std::string, NodeIds> by_version;
   for (const auto& node : facts.nodes) {
-    if (node.summary.reads != Condition::kUnknown) {
-      by_version[node.vitals.version.value_or("0.6 or earlier")].push_back(node.id);
+    if (node.summary.reads != Condition::kUnknown && node.vitals.version) {
+      by_version[*node.vitals.version].push_back(node.id);
     }
   }
   if (by_version.size() < 2) {

@@ -14,7 +14,7 @@
 
 namespace kvorum::status {
 
-// What a node reports to the others after its NodeSummary. Releases up to 0.6 report none of it.
+// What a node reports to the others after its NodeSummary.
 struct NodeVitals {
   static constexpr std::size_t kMaxSlowRequests = 4;
 
@@ -25,7 +25,6 @@ struct NodeVitals {
   std::optional<Condition> redundancy;  // as in KV.READY
   std::optional<std::int64_t> clock_error_ms;
   std::vector<SlowRequest> slow_requests;
-  // Releases up to 0.7 report none of these.
   std::vector<CatchUpProgress> catch_ups;  // its parts of them
   NodeIds full_links;                      // the peers at their other ends
   NodeIds crash_looping;                   // among its peers

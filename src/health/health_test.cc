@@ -276,10 +276,10 @@ TEST_F(Assessment, ARemovedNodeNeedNotBeStarted) {
   EXPECT_EQ(health().state, "degraded");
 }
 
-TEST_F(Assessment, ANodeWithoutVitalsRunsAnEarlierRelease) {
-  node(2).vitals = {};
+TEST_F(Assessment, DifferentVersionsAreNamed) {
+  node(2).vitals.version = "0.9";
   EXPECT_EQ(kinds(), "mixed-versions");
-  EXPECT_EQ(worst().effect, "Node 2 runs 0.6 or earlier; nodes 1 and 3 run 1.0.");
+  EXPECT_EQ(worst().effect, "Node 2 runs 0.9; nodes 1 and 3 run 1.0.");
 }
 
 TEST_F(Assessment, EmptyNumberedDatabasesAreCountedButNotListed) {

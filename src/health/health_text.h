@@ -15,7 +15,7 @@ inline constexpr ByteView kSlowLogAccessField = "slowlog_access";
 
 Section to_section(const Health& health);
 Section to_section(const RecentEvents& recent);
-// Lines to append to those of a NodeSummary. Earlier releases skip them.
+// Lines to append to those of a NodeSummary.
 std::string encode_vitals(const NodeVitals& vitals);
 
 // These take a whole reply of INFO. The first is empty if the reply lacks the section.

@@ -208,7 +208,7 @@ Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t d
   return is_checked.transform([](bool) {});
 }
 
-// 0 if the user may not run transactions, or if the target is too old to report its partitions.
+// 0 if the user may not run transactions, or if the target has not reported its partitions.
 std::uint64_t max_transaction_bytes(const client::Endpoint& endpoint, const Capacity& capacity,
                                     std::uint64_t database) {
   constexpr ByteView kSetting = "command_memory_bytes";

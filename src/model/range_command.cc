@@ -21,17 +21,6 @@ std::size_t page_keys_of(const Command& range) {
   return static_cast<std::size_t>(std::clamp<std::int64_t>(range.number2, 1, KeyPage::kMaxKeys));
 }
 
-Bytes encode_as_keys(const Command& range) {
-  Bytes pattern;
-  for (const char c : listed_prefix(range)) {
-    pattern.append(ByteView("*?[\\").find(c) != ByteView::npos ? 1 : 0, '\\').push_back(c);
-  }
-  pattern += '*';
-  Bytes bytes;
-  encode(Command{.op = Op::kKeys, .args = {pattern}}, bytes);
-  return bytes;
-}
-
 Bytes listed_prefix(const Command& command) {
   if (command.op == Op::kRange) {
     return key_range_of(command).prefix;

@@ -15,8 +15,6 @@ inline constexpr std::size_t kDefaultPageKeys = 100;
 // These take a well-formed Op::kRange.
 KeyRange key_range_of(const Command& range);
 std::size_t page_keys_of(const Command& range);
-// The encoded KEYS command that lists at least the range, for a node that lacks KV.RANGE.
-Bytes encode_as_keys(const Command& range);
 
 // What all keys begin with that KV.RANGE, KEYS or SCAN can return.
 Bytes listed_prefix(const Command& command);

@@ -378,7 +378,6 @@ void Replica::refresh_metadata() {
   pubsub_.tracking.on_users_changed();
   cluster_.bootstrap.refresh();
   cluster_.version.refresh();
-  leaderless_.replica.allow_element_lifetimes(cluster_.version.allows(kElementLifetimesSince));
   auth_.peers.refresh();
   failover_.on_metadata();
   leaderless_.fencing.refresh();

@@ -365,7 +365,6 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_announced_http_port(hello.announced.http_port);
   fields.set_key_memory_limit(hello.key_memory_limit);
   fields.set_redis_cluster_port(hello.redis_cluster_port);
-  fields.set_answers_marks(true);
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);
   const auto start = out.size();

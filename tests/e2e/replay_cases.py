@@ -124,7 +124,7 @@ WITHOUT_CASE = {
     "prints_exponents_by_magnitude": "the same",
     "overtakes_due_fields": "it needs more than 8,192 fields that are due at once",
     "invents_idle_time": "it changes only a reply, and the samples have no such command",
-    "has_first_feed_rules": "only 0.8.0 has feeds, and its sample has no trimmed one",
+    "has_first_feed_rules": "only 0.8.0 logged by them, and its sample has no trimmed one",
 }
 
 

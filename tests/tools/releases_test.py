@@ -14,6 +14,7 @@ import releases  # noqa: E402
 
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
+file(WRITE ${CMAKE_BINARY_DIR}/src/lib/kvorum/library "its own")
 add_custom_target(kvorum install -D ${CMAKE_SOURCE_DIR}/version src/app/kvorum)
 """
 PRESETS = {"version": 6, "configurePresets": [
@@ -38,6 +39,10 @@ class Releases(unittest.TestCase):
         self.assertEqual(program.read_text(), "released")
         program.write_text("cached")
         self.assertEqual(pathlib.Path(releases.release()).read_text(), "cached")
+
+    def test_the_program_keeps_its_libraries(self):
+        folder = pathlib.Path(releases.release()).parent
+        self.assertEqual((folder / "../lib/kvorum/library").read_text(), "its own")
 
     def test_a_missing_commit_is_an_error(self):
         self.assertRaisesRegex(RuntimeError, "lacks the commit 0123456789ab", releases.release, 1)

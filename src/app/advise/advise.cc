@@ -81,9 +81,8 @@ void print_advice_entry(const wire::Reply& row) {
     fmt::print(
         "\n  if these keys are a cache,\n  try: {}\n  risk: {}\n  stale reads: {}\n  evidence: "
         "{}\n",
-        advice_text(row, "command"),
-        advice_text(row, "risk", "this node's release does not recognize tokens and sessions"),
-        advice_text(row, "stale"), advice_text(row, "evidence"));
+        advice_text(row, "command"), advice_text(row, "risk"), advice_text(row, "stale"),
+        advice_text(row, "evidence"));
   }
   for (const auto& warning : field_of(row, "warnings").elements) {
     fmt::print("  warning: {}\n", printable(warning.text));
@@ -142,7 +141,7 @@ int run_advise(AdviseFlags& flags) {
   }
   if (reply->is_error()) {
     return complain(kFailed, client::is_unknown_command(*reply)
-                                 ? "this is not the data port of kvorum 0.8.0 or later"
+                                 ? "this is not the data port of kvorum 0.9.0 or later"
                                  : client::explain_error(*reply));
   }
   if (flags.reset) {

@@ -111,7 +111,7 @@ class NodePoller {
       return reply;
     }
     if (client::is_unknown_command(*reply)) {
-      return fail(ErrorCode::kRefused, "this is not the data port of kvorum 0.8.0 or later");
+      return fail(ErrorCode::kRefused, "this is not the data port of kvorum 0.9.0 or later");
     }
     for (const auto code : {ErrorCode::kNoAuth, ErrorCode::kNoPerm, ErrorCode::kRefused}) {
       if (client::has_error_code(*reply, code)) {

@@ -50,7 +50,7 @@ class NodeSource {
     if (reply->is_error()) {
       return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
                   client::is_unknown_command(*reply)
-                      ? "this is not the data port of kvorum 0.8.0 or later"
+                      ? "this is not the data port of kvorum 0.9.0 or later"
                       : client::explain_error(*reply));
     }
     started_ = true;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <ranges>
 #include <thread>
 #include <utility>
 
@@ -72,7 +73,7 @@ std::string shared_config(ClusterConfig config, const NodeConfig& self) {
   config.level = config.main.leaderless() ? ClusterConfig().level : config.level;
   config.main = main_keyspace();  // these matter only at bootstrap
   config.password.clear();        // group 0 has it
-  config.tls_key.clear();         // earlier releases do not know these two
+  config.tls_key.clear();         // each node has its own
   config.tls_ca.clear();
   config.nodes = {self};
   return format_config(config);
@@ -263,25 +264,20 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
                         join_host_port(self.host, self.peer_port));
 }
 
-// A cluster of 0.8.0 does not know the subcommand, and accepts plain text.
 Result<std::vector<Bytes>> Joiner::fetch_peer_passwords(const ClusterConfig& config) {
   const auto reply =
       with_retries(flags_.retries, [this] { return admin_.call({"KV.MEMBERS", "PASSWORDS"}); });
-  std::vector<Bytes> passwords;
   if (reply) {
-    std::ranges::transform(reply->elements, std::back_inserter(passwords), &wire::Reply::text);
-    return passwords;
+    return reply->elements | std::views::transform(&wire::Reply::text) |
+           std::ranges::to<std::vector>();
   }
   const auto login = client::find_login().value_or(std::nullopt);
   const bool needs_none = requires_peer_tls(config) || !config.password.empty() || !login ||
                           login->user == access::kDefaultUser;
-  passwords = login_passwords();
-  if (reply.error().code == ErrorCode::kGeneric) {
-    passwords.emplace_back();
-  } else if (reply.error().code != ErrorCode::kNoPerm || !needs_none) {
+  if (reply.error().code != ErrorCode::kNoPerm || !needs_none) {
     return std::unexpected(reply.error());
   }
-  return passwords;
+  return login_passwords();
 }
 
 // A cluster without a password accepts every login of `default`.

@@ -2,7 +2,7 @@
 // reached every replica of each partition. Tokens gain no entry for them (causal.cc).
 //
 // Of its own partitions a node knows that from their stable cuts. The replicas of the others report
-// their open actors in the answer to a read without keys. Those of cluster version 20 report none.
+// their open actors in the answer to a read without keys.
 #include <algorithm>
 #include <utility>
 

@@ -28,8 +28,6 @@ class Interpreter {
   // is an error.
   virtual kvorum::Result<void> write(const Call& call, std::vector<Edit>& edits, Bytes& reply) = 0;
   virtual kvorum::Result<void> read(const Call& call, Bytes& reply) = 0;
-  // Whether all nodes can read a collection that has lifetimes.
-  virtual bool may_begin_lifetimes() const { return true; }
   // Adds about so many elements to the record's view. Returns whether that needs no more calls.
   virtual bool update_view(const MergeRecord&, std::size_t /*elements*/) { return true; }
 };

@@ -63,7 +63,7 @@ struct Writer {
   Dot dot;
   HybridTime stamp;
   const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
-  bool may_begin_lifetime = true;   // of a collection; not before cluster version 21
+  bool may_begin_lifetime = true;   // false in tests: a collection as 0.8.0 stored it
 };
 
 // One write, as the new entries of the elements that it changed. Borrows them.

@@ -110,7 +110,7 @@ Writer Records::begin_write(Partition& partition, const MergeRecord& record, Hyb
   self_.clock.stamp(fresh, {}, std::max(after, record.stamp()));
   partition.on_write(fresh.dot);
   delta_.clear();
-  return {fresh.dot, fresh.stamp, nullptr, self_.options.interpreter->may_begin_lifetimes()};
+  return {fresh.dot, fresh.stamp};
 }
 
 void Records::end_write(Partition& partition, ByteView key, const Open& opened,

@@ -17,8 +17,7 @@ function usage(used, limit, isAlarm) {
 /** @type {(node: ClusterNode) => HTMLElement} */
 function nodeRow(node) {
   const cells = node.memory_dataset === undefined
-    ? html("td", { colspan: NODE_COLUMNS.length - 1 }, node.reporting
-      ? "This node's release does not report its usage." : badge("bad", "no report"))
+    ? html("td", { colspan: NODE_COLUMNS.length - 1 }, badge("bad", "no report"))
     : [usage(node.memory_resident || undefined, node.memory_share ?? node.memory_total),
       usage(node.memory_dataset, node.memory_budget, node.alarms.includes("above-budget")),
       usage(node.memory_keys, node.memory_keys_limit),

@@ -74,10 +74,7 @@ function meter(cluster, group) {
 export function showStaleness(cluster) {
   shown = cluster;
   if (cluster.staleness.length === 0) {
-    const version = cluster.status.node["cluster-version"];
-    return render(byId("meters"), html("p.hint", version < 6
-      ? `The meter needs cluster version 6. This cluster has version ${version}.`
-      : "There are no measurements yet."));
+    return render(byId("meters"), html("p.hint", "There are no measurements yet."));
   }
   /** @type {[Keyspace, Reading[]][]} */
   const all = cluster.keyspaces.map((keyspace) =>

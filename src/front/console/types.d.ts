@@ -198,7 +198,7 @@ interface Cluster {
   };
   limits: KeyspaceLimit[];
   status: {
-    node: { node: number; version: string; "cluster-version": number };
+    node: { node: number; version: string };
     peers: { peer: number; link: string; lag?: number }[];
     partitions: PartitionStatus[];
   };

@@ -161,7 +161,7 @@ Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs
   KeyspaceTable table;
   table.keyspaces.push_back(keyspace);
   return TempFile::create().and_then([&](TempFile file) {
-    return node::RdbLayout::plan(table, {{keyspace.name, keyspace.id.value()}}, {}, true)
+    return node::RdbLayout::plan(table, {{keyspace.name, keyspace.id.value()}}, {})
         .and_then([&](node::RdbLayout layout) {
           return BackupConverter(backup.file.bytes(), keyspace, std::move(layout), now,
                                  std::move(file), console)

@@ -1,5 +1,5 @@
-// The limits of one destination and their use, as INFO reports them. What the target's release does
-// not report is estimated, or counts as unlimited.
+// The limits of one destination and their use, as INFO reports them. What the target does not
+// report is estimated, or counts as unlimited.
 #pragma once
 
 #include <cstdint>

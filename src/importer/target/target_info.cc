@@ -27,7 +27,7 @@ Result<void> check_target(Target& target) {
   if (version < kOldestVersion) {
     return fail(
         ErrorCode::kConfig,
-        "the target must be a running kvorum cluster whose nodes all have version 0.8.0 or later");
+        "the target must be a running kvorum cluster whose nodes all have version 0.9.0 or later");
   }
   return {};
 }

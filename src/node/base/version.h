@@ -32,18 +32,6 @@ class FeatureVersion {
   std::uint32_t number_;
 };
 
-inline constexpr FeatureVersion kFeedRulesSince{21};
-inline constexpr FeatureVersion kIdleTimeErrorSince{21};
-inline constexpr FeatureVersion kPeerPasswordsSince{21};
-inline constexpr FeatureVersion kClockOffsetsSince{21};
-inline constexpr FeatureVersion kElementLifetimesSince{21};
-inline constexpr FeatureVersion kFormerReplicasSince{21};
-inline constexpr FeatureVersion kSessionHistorySince{21};
-inline constexpr FeatureVersion kBackupNotesSince{21};
-inline constexpr FeatureVersion kExportOmissionsSince{21};
-inline constexpr FeatureVersion kZoneNamesSince{21};       // for Sentinel
-inline constexpr FeatureVersion kReplyPositionsSince{21};  // ReplyHead::has_position
-
 // What this disk knows of its cluster's version; 0: nothing. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
 store::Operation put_version(std::uint32_t version);

@@ -10,7 +10,6 @@
 #include "model/copy_options.h"
 #include "model/keys.h"
 #include "node/base/auth/script_caller.h"
-#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -67,9 +66,7 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kFlush) {
     authorizer_.audit(session, Handler::kData, args);
   }
-  // Outside a transaction, KV.RANGE reaches older nodes as KEYS.
-  if (version_.current() < kNewestVersion && version_.current() < cmd::spec_of(command).since &&
-      (command.op != Op::kRange || session.transaction.is_open())) {
+  if (version_.current() < kNewestVersion && version_.current() < cmd::spec_of(command).since) {
     return fail(ErrorCode::kRefused,
                 "this command is not available until all nodes run this version");
   }
@@ -77,12 +74,11 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
       command, [&](ByteView database) { return keyspaces_.is_selected(session, database); });
   if (command.op == Op::kCall) {
     command.flags |= kMayBeLarge;
-    if (depends_on_feed_rules(command) && version_.allows(kFeedRulesSince)) {
+    if (depends_on_feed_rules(command)) {
       command.flags |= kFeedRules21;
     }
   }
-  if (command.op == Op::kAsk && static_cast<Call>(command.number) == Call::object &&
-      version_.allows(kIdleTimeErrorSince)) {
+  if (command.op == Op::kAsk && static_cast<Call>(command.number) == Call::object) {
     command.flags |= kChecksIdleTime;
   }
   if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {

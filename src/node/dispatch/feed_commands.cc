@@ -66,9 +66,7 @@ Result<Command> FeedCommands::build(const Session& session, Args args) const {
         return std::unexpected(max_bytes.error());
       }
       command.number = static_cast<std::int64_t>(*max_bytes);
-      if (version_.allows(kFeedRulesSince)) {
-        command.flags |= kFeedRules21;
-      }
+      command.flags |= kFeedRules21;
     }
     if (changes_feed(command.op)) {
       authorizer_.audit(session, Handler::kData, args);

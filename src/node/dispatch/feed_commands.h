@@ -8,7 +8,6 @@
 #include "model/reply.h"
 #include "node/base/auth/authorizer.h"
 #include "node/base/cluster/keyspaces.h"
-#include "node/base/cluster/version_gate.h"
 #include "node/base/session/session.h"
 #include "node/features/eviction/memory_limit.h"
 
@@ -16,9 +15,8 @@ namespace kvorum::node {
 
 class FeedCommands {
  public:
-  FeedCommands(const Keyspaces& keyspaces, const MemoryLimit& limit, Authorizer& authorizer,
-               const VersionGate& version)
-      : keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer), version_(version) {}
+  FeedCommands(const Keyspaces& keyspaces, const MemoryLimit& limit, Authorizer& authorizer)
+      : keyspaces_(keyspaces), limit_(limit), authorizer_(authorizer) {}
 
   static bool needs_replica(Args args);
   // For a request that needs_replica(). The result borrows from `args`.
@@ -34,7 +32,6 @@ class FeedCommands {
   const Keyspaces& keyspaces_;
   const MemoryLimit& limit_;
   Authorizer& authorizer_;
-  const VersionGate& version_;
 };
 
 }  // namespace kvorum::node

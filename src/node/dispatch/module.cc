@@ -30,8 +30,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       once(deps.runtime, builder, transactions),
       once_refusals(
           {deps.sessions, deps.cluster.keyspaces, deps.auth.users, router, deps.partitions}),
-      feeds(deps.cluster.keyspaces, deps.eviction.limit, deps.auth.authorizer,
-            deps.cluster.version),
+      feeds(deps.cluster.keyspaces, deps.eviction.limit, deps.auth.authorizer),
       replica({deps.admission, router, once_refusals, deps.eviction, deps.pubsub.hooks,
                deps.scripts.sharing, deps.sampler}),
       monitor(deps.runtime, deps.sessions, deps.cluster, deps.ordered.groups),

@@ -13,8 +13,6 @@
 namespace kvorum::sim {
 namespace {
 
-constexpr std::uint32_t kFrontiersVersion = 7;  // of the cluster
-
 // From "... writes of node 1, 3 that ...".
 std::vector<NodeId> nodes_in_refusal(const std::string& error) {
   std::vector<NodeId> nodes;
@@ -56,11 +54,9 @@ void Refusals::on_missing_write(const std::string& keyspace, PartitionId partiti
 void Refusals::on_iteration(const Server& server, const dynamo::Stats& stats, Instant now) {
   auto& process = processes_[server.id()];
   process.starts_seen = starts_;
-  if (!process.has_frontiers) {
-    process.has_frontiers = server.hello().version >= kFrontiersVersion;
-    if (server.node().leaderless()->last_written() != PartitionId()) {
-      unprovable_.insert(server.id());
-    }
+  if (!std::exchange(process.has_frontiers, true) &&
+      server.node().leaderless()->last_written() != PartitionId()) {
+    unprovable_.insert(server.id());
   }
   const bool reached_all =
       std::exchange(process.reaches_all, stats.peers_up + 1 == servers_.size());

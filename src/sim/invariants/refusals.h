@@ -54,7 +54,7 @@ class Refusals {
   std::map<NodeId, Process> processes_;
   std::uint64_t starts_ = 0;
   Instant disconnected_at_;
-  std::set<NodeId> unprovable_;  // lost a disk, or ran before the cluster version had frontiers
+  std::set<NodeId> unprovable_;  // lost a disk, or ran before it had frontiers
   // For each keyspace and node with missing writes: they are safe while starts_ is at most this.
   std::map<std::pair<std::string, NodeId>, std::uint64_t> safe_until_;
 };

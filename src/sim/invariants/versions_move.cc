@@ -121,11 +121,10 @@ void Versions::retired(const Server& server, bool is_destroyed) {
 }
 
 // In a causal keyspace, the readers of a record do not inherit its dependencies on a removed node.
-// Before an upgrade, placements do not list all former replicas.
 bool Versions::has_unrecorded_loss(const std::string& keyspace) const {
   for (const auto partition : lost_with_node_) {
     for (const auto& one : table_.keyspaces) {
-      if (one.name == keyspace && one.has(partition) && (one.causal || options_.upgrade_ms != 0)) {
+      if (one.name == keyspace && one.has(partition) && one.causal) {
         return true;
       }
     }

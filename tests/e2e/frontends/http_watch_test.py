@@ -85,7 +85,7 @@ class Listings(WatchTest):
     def test_bad_requests_get_a_clear_error(self):
         self.cluster.ask(1, "MSET", "key:1", "v", "key:2", "v")
         cursor = self.get("/v1/kv?limit=1")["cursor"]
-        for query, message in (("cursor=281474976710656", "earlier release"),
+        for query, message in (("cursor=281474976710656", "invalid cursor"),
                                ("cursor=", "invalid cursor"), ("cursor=key:1", "invalid cursor"),
                                (f"cursor={cursor[:-3]}", "invalid cursor"),
                                (f"cursor={cursor}&from=z", "outside the range"),

@@ -217,19 +217,6 @@ class MixedForwarding(unittest.TestCase):
         self.upgrade(2, 3, 4)
         self.check_forwarding()
 
-    def test_an_export_is_incomplete_until_every_node_names_what_it_omits(self):
-        self.assertEqual(self.cluster.status(1)["cluster-version"], "20",
-                         "delete this test with kExportOmissionsSince")
-        self.upgrade(1)
-        export = ("export", os.path.join(self.cluster.dir, "dump.rdb"), "-p", self.cluster.port(1))
-        done = run(*export, check=False)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn("until all nodes are up and upgraded", done.stdout + done.stderr)
-        self.upgrade(2, 3, 4)
-        wait_for(lambda: self.cluster.status(1)["cluster-version"] == CLUSTER_VERSION,
-                 "the newer version")
-        run(*export)
-
 
 class SkippedRelease(unittest.TestCase):
     """One node of a running cluster gets this program, although a release lies between the two."""

@@ -35,7 +35,7 @@ std::uint16_t port_field(const wire::Reply& map, ByteView name) {
 
 Error error_of_reply(const wire::Reply& reply) {
   if (client::is_unknown_command(reply)) {
-    return {ErrorCode::kGeneric, "this is not the data port of kvorum 0.8.0 or later"};
+    return {ErrorCode::kGeneric, "this is not the data port of kvorum 0.9.0 or later"};
   }
   if (client::has_error_code(reply, ErrorCode::kNoAuth)) {
     return {ErrorCode::kNoAuth, client::explain_error(reply)};

@@ -52,7 +52,7 @@ struct MemberTable {
   NodeId next_id;
   std::vector<Row> members;
   std::vector<Move> moves;
-  std::int64_t version = 0;  // of the member list; 0 from releases that cannot cancel a removal
+  std::int64_t version = 0;               // of the member list
   std::vector<std::string> healing = {};  // notes for the operator
 
   const Row* find(NodeId id) const;

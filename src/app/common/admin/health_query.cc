@@ -26,7 +26,7 @@ Result<status::Health> health_at(const client::Endpoint& endpoint, Duration time
   return admin.call({"INFO", "health"}).and_then([&](const wire::Reply& reply) {
     const auto health = status::decode_health(reply.text);
     return health ? Result<status::Health>(*health)
-                  : fail(ErrorCode::kGeneric, "this is not the data port of kvorum 0.8.0 or later");
+                  : fail(ErrorCode::kGeneric, "this is not the data port of kvorum 0.9.0 or later");
   });
 }
 

@@ -54,7 +54,6 @@ class Authorizer {
   Result<void> authorize(const Session& session, const access::ClusterCommand& command);
   // Checks a forwarded command again, after it has been blocked.
   Result<void> authorize_hosted(const Session& lane, const Parsed& parsed, Args args) const;
-  // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
   Denial denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
                     Args args) const;
   Denial denial_for(const access::User& user, const access::ClusterCommand& command) const;

@@ -11,7 +11,6 @@
 #include "node/base/auth/cluster_password.h"
 #include "node/base/auth/protected_mode.h"
 #include "node/base/cluster/forming.h"
-#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -52,11 +51,6 @@ std::vector<std::string> PeerAccess::warnings() const {
     return {
         "the peer port accepts unauthenticated connections from the network, which bypass all "
         "permissions: give the user 'default' a password, or set tls or peer_secret"};
-  }
-  if (value_.empty() && !users_.directory().default_user().passwords.empty()) {
-    return {
-        "the peer port accepts connections without the password until all nodes run this "
-        "release"};
   }
   const auto awaited = record_->awaited(cluster_.membership.nodes());
   if (awaited.empty()) {
@@ -176,8 +170,7 @@ bool PeerAccess::refuses_plain_text() const {
 
 std::optional<Bytes> PeerAccess::next_value() const {
   const auto& directory = users_.directory();
-  if (!record_ || directory.has_local_change() ||
-      (value_.empty() && !cluster_.version.allows(kPeerPasswordsSince))) {
+  if (!record_ || directory.has_local_change()) {
     return std::nullopt;
   }
   auto next = *record_;

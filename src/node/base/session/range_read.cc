@@ -20,27 +20,19 @@ void RangeRead::add(KeyPage part) {
 bool RangeRead::add_reply(ByteView recorded) {
   KeyPage part;
   Reader reader(recorded);
-  auto keys = kv::take_recorded_array(reader);
-  if (Reader ahead = reader; keys == 2) {  // a page, unless a second key follows
-    const auto cursor = kv::take_recorded_value(ahead);
-    const auto listed = kv::take_recorded_array(ahead);
-    if (ahead.ok()) {
-      part.cursor =
-          cursor.starts_with('$') ? std::optional<Bytes>(kv::recorded_bulk(cursor)) : std::nullopt;
-      keys = listed;
-      reader = ahead;
-    }
+  if (kv::take_recorded_array(reader) != 2) {
+    return false;
   }
-  for (; keys > 0; --keys) {
+  if (const auto cursor = kv::take_recorded_value(reader); reader.ok() && cursor.starts_with('$')) {
+    part.cursor = Bytes(kv::recorded_bulk(cursor));
+  }
+  for (auto keys = kv::take_recorded_array(reader); keys > 0; --keys) {
     const auto value = kv::take_recorded_value(reader);
     if (!reader.ok() || !value.starts_with('$')) {
       return false;
     }
     if (const auto key = kv::recorded_bulk(value); range.contains(key)) {
       part.keys.emplace_back(key);
-    }
-    if (part.keys.size() > 2 * KeyPage::kMaxKeys) {  // the reply to KEYS can be long
-      add({std::exchange(part.keys, {}), std::nullopt});
     }
   }
   add(std::move(part));

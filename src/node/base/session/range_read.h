@@ -9,19 +9,15 @@
 #include "base/keys/key_range.h"
 #include "base/time.h"
 #include "model/command.h"
-#include "node/base/version.h"
 
 namespace kvorum::node {
-
-// Before that, other nodes are sent encode_as_keys(), and transactions cannot have the command.
-inline constexpr FeatureVersion kRangesSince(21);
 
 struct RangeRead {
   RangeRead(const Command& command, std::vector<PartitionId> partitions);
 
   // Also narrows `range` to the keys that can still enter the page.
   void add(KeyPage part);
-  // Adds another node's recorded reply to KV.RANGE or to its KEYS. False: it is malformed.
+  // Adds another node's recorded reply to KV.RANGE. False: it is malformed.
   bool add_reply(ByteView recorded);
 
   KeyRange range;

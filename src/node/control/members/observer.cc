@@ -81,7 +81,6 @@ ClusterView ClusterObserver::view() const {
   view.self = deps_.runtime.self();
   view.up = deps_.cluster.membership.connected_nodes();
   view.up.push_back(view.self);
-  view.lists_former_replicas = deps_.cluster.version.allows(kFormerReplicasSince);
   view.health = deps_.clocks.health();
   view.voteless = deps_.cluster.health.voteless();
   for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {

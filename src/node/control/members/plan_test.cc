@@ -264,21 +264,6 @@ TEST_F(PlanTest, EveryNodeThatLeavesAPartitionIsRecorded) {
   }
 }
 
-TEST_F(PlanTest, AnOlderClusterVersionRecordsOnlyANodeThatIsRemovedWhileItIsDown) {
-  found("1,2,3,4,5");
-  view.lists_former_replicas = false;
-  ASSERT_TRUE(remove_member(table, {NodeId(5)}, view));
-  finish_move();
-  EXPECT_TRUE(fast().placement.former.empty());
-  const auto before = fast().placement.replicas;
-  std::erase(view.up, NodeId(4));
-  ASSERT_TRUE(remove_member(table, {NodeId(4), true}, view));
-  finish_move();
-  for (std::size_t i = 0; i < before.size(); ++i) {
-    EXPECT_EQ(has_node(fast().placement.former_in(i), NodeId(4)), has_node(before[i], NodeId(4)));
-  }
-}
-
 TEST_F(PlanTest, BrokenLinksDoNotKeepAnIsolatedOrDeadNode) {
   found("1,2,3,4,5");
   for (const auto other : node_ids("1,2,3,4")) {

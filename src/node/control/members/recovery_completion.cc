@@ -60,12 +60,7 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
       open(group);
     }
     auto* partition = deps_.partitions.find(group);
-    // An older `kvorum recover` has no CHOOSE step, and gives up a quarantined last replica here.
-    if (partition != nullptr && partition->integrity().quarantined() &&
-        std::ranges::binary_search(plan.emptied, group) &&
-        plan.holders.at(group) == std::vector{self}) {
-      discarded_.insert(group);
-    } else if (partition != nullptr && heir == self) {
+    if (partition != nullptr && heir == self) {
       take_over(*partition, plan);
     } else if (partition != nullptr) {
       partition->mutable_raft().skip(plan.term.prev(), partition->log_now(now));
@@ -120,8 +115,6 @@ void RecoveryCompletion::replace_discarded() {
     if (auto& partition = *deps_.partitions.find(id); partition.raft().last_index()) {
       partition.set_residence(Residence::kNone);
       discarded_.insert(id);
-    } else if (pending_ && pending_->id == deps_.cluster.bootstrap.formation()) {
-      take_over(partition, pending_->plan);
     }
   }
 }

@@ -57,7 +57,6 @@ struct ClusterView {
   std::vector<std::vector<NodeId>> configurations;
   bool groups_settled = false;         // all are open here, and their configurations committed
   std::vector<NodeId> common_leaders;  // of those groups
-  bool lists_former_replicas = true;   // the cluster version allows kFormerReplicasSince
   MemberHealth health;
   std::map<NodeId, MemberReport> reports;
   // Of placed keyspaces.

@@ -113,9 +113,9 @@ void end_phase(Keyspace& keyspace) {
 }
 
 // A move copies only the writes that have survived, so sessions still need proof of them after it.
-void record_former_writers(Placement& placement, const MemberList& list, const ClusterView& view) {
+void record_former_writers(Placement& placement, const MemberList& list) {
   const auto lost = list.in_state(MemberState::kLost);
-  const bool has_switched = view.lists_former_replicas && placement.phase >= MovePhase::kSwitch;
+  const bool has_switched = placement.phase >= MovePhase::kSwitch;
   for (std::size_t i = 0; i < placement.replicas.size(); ++i) {
     const auto& replicas = placement.replicas[i];
     auto writers = replicas;
@@ -187,7 +187,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   if (!progress.unaware.empty()) {
     return;
   }
-  record_former_writers(keyspace.placement, list, view);
+  record_former_writers(keyspace.placement, list);
   const auto before = keyspace.placement;
   if (!keyspace.placement.is_moving()) {
     begin_move(keyspace, list, skipped);
@@ -196,7 +196,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   } else if (progress.busy.empty()) {
     end_phase(keyspace);
   }
-  record_former_writers(keyspace.placement, list, view);
+  record_former_writers(keyspace.placement, list);
   check_placement_step(before, keyspace.placement);
 }
 

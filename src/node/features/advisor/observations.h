@@ -159,7 +159,7 @@ struct ObservationsRequest {
   bool resets = false;
 
   static void each_field(auto& self, auto& field) {
-    std::uint8_t format = 2;  // release 0.8.0 answers in the format that it is asked for
+    std::uint8_t format = 2;  // nobody reads it, but it is part of the released bytes
     field.command_header(self.resets, format);
     field.arguments();
   }

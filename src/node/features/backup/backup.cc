@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "model/keyspaces/partitions.h"
-#include "node/base/version.h"
 #include "node/replication/ordered/partition.h"
 #include "rdb/omissions.h"
 #include "rdb/writer.h"
@@ -91,15 +90,13 @@ Result<std::optional<Bytes>> Backup::make_piece() {
 
 Result<void> Backup::begin_file() {
   if (format_ == Format::kRdb) {
-    return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured(),
-                           deps_.cluster.version.allows(kExportOmissionsSince))
+    return RdbLayout::plan(cut_.keyspaces(), requested_.numbers, cut_.captured())
         .transform([&](RdbLayout plan) {
           rdb_ = std::move(plan);
           piece_ = rdb_.header(deps_.partitions.group0().machine().scripts());
         });
   }
   const auto first = header();
-  has_notes_ = deps_.cluster.version.allows(kBackupNotesSince);
   time_ = first.time;
   encoder_.add(first, piece_);
   return {};
@@ -354,7 +351,7 @@ void Backup::end_file() {
       const auto text = warning + ". The keyspace is empty at the other nodes";
       if (format_ == Format::kRdb) {
         rdb::put_property(piece_, Bytes(rdb::kNoteProperty).append(text));
-      } else if (has_notes_) {
+      } else {
         encoder_.add(BackupNote{text}, piece_);
       }
     }

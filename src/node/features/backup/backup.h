@@ -77,7 +77,6 @@ class Backup {
   std::optional<PartitionId> begun_;  // the last partition whose first frame is written
   std::optional<CursorJob> read_;     // to be sent to the disk
   bool reading_ = false;
-  bool has_notes_ = false;  // the cluster version in the header allows them
   bool has_woken_ = false;  // for the outcome of the cut
 
   Result<void> exported_;

@@ -118,8 +118,7 @@ Result<void> add_database_number(const KeyspaceTable& keyspaces, ByteView mappin
 }
 
 Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
-                                  const std::map<PartitionId, CapturedPartition>& captured,
-                                  bool peers_name_omissions) {
+                                  const std::map<PartitionId, CapturedPartition>& captured) {
   if (const auto* main = keyspaces.find(KeyspaceId(0));
       requested.empty() && main != nullptr && !is_exported_by_default(*main)) {
     return fail(ErrorCode::kRefused,
@@ -163,12 +162,6 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
     }
     if (keyspace != nullptr && partition.feed_key) {
       rdb::put_property(layout.omissions_, Bytes(rdb::kOmittedFeedProperty) + *partition.feed_key);
-    }
-    if (keyspace != nullptr && partition.source && !peers_name_omissions) {
-      put_rdb_warning(fmt::format("any feed, memcached flags or stream details of '{}', which "
-                                  "cannot be checked until all nodes are up and upgraded",
-                                  keyspace->name),
-                      layout.omissions_);
     }
   }
   return layout;

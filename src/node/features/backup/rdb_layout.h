@@ -35,8 +35,7 @@ class RdbLayout {
   // The file has the `requested` keyspaces, and the numbered databases that are ordered or have
   // conflict=merge. An ordered database without keys yields its number to a requested keyspace.
   static Result<RdbLayout> plan(const KeyspaceTable& keyspaces, const DatabaseNumbers& requested,
-                                const std::map<PartitionId, CapturedPartition>& captured,
-                                bool peers_name_omissions);
+                                const std::map<PartitionId, CapturedPartition>& captured);
 
   // Properties for what the file is known to lack before any key is read: the omitted ordered
   // keyspaces that have keys, and the feeds of this node's partitions.

@@ -114,14 +114,14 @@ void Division::add_step(const Keyspace& keyspace, const Command& command,
 }
 
 std::vector<Division::Part> Division::repeat(std::span<const PartitionId> partitions,
-                                             const Command& command, bool has_ranges) {
+                                             const Command& command) {
   draw_ = static_cast<std::uint64_t>(command.number) >> 32;
   auto piece = command;
   piece.number = command.op == Op::kFlush ? 0 : command.number;  // FLUSHALL becomes FLUSHDB
   if (cmd::spec_of(command).partitioning.combine == cmd::Combine::kPages) {
     range_ = encoded(command);
   }
-  const auto sent = range_.empty() || has_ranges ? encoded(piece) : encode_as_keys(command);
+  const auto sent = encoded(piece);
   auto& step = steps_.emplace_back(Step{command.op});
   std::vector<Part> parts;
   for (const auto id : only_.empty() ? partitions : std::span<const PartitionId>(only_)) {

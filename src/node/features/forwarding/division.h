@@ -29,9 +29,8 @@ class Division {
   std::vector<Part> divide_keys(const Keyspace& keyspace, const Command& command);
   // Makes repeat() skip all other partitions.
   void restrict_to(std::span<const PartitionId> only) { only_.assign(only.begin(), only.end()); }
-  // For a command that concerns all keys. `has_ranges`: all nodes know KV.RANGE.
-  std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command,
-                           bool has_ranges = true);
+  // For a command that concerns all keys.
+  std::vector<Part> repeat(std::span<const PartitionId> partitions, const Command& command);
 
   // From the recorded reply of each part, none of them an error. Empty if one is malformed.
   std::optional<Bytes> merge(std::span<const ByteView> replies) const;

@@ -197,10 +197,10 @@ void ForwardedRequest::divide(const Session& session, const Command& command, Ch
   if (division_ == nullptr) {
     division_ = std::make_unique<Division>();
   }
-  auto parts = form_ == Form::kByKeys
-                   ? division_->divide_keys(keyspace, command)
-                   : division_->repeat(covered_partitions(keyspaces.table(), keyspace, command),
-                                       command, deps_.cluster.version.allows(kRangesSince));
+  auto parts =
+      form_ == Form::kByKeys
+          ? division_->divide_keys(keyspace, command)
+          : division_->repeat(covered_partitions(keyspaces.table(), keyspace, command), command);
   charge.add(division_->memory_bytes());
   calls_.resize(parts.size());
   for (std::size_t i = 0; i < parts.size(); ++i) {

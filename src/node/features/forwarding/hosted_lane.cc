@@ -261,11 +261,6 @@ bool HostedLane::has_memory(std::size_t reply_bytes) {
 void HostedLane::on_finished(const Request& request) {
   CHECK(open_calls_ > 0, "a hosted lane has a reply without a call");
   auto head = take_result(session_, partition_, request);
-  if (head.has_position != 0 && !all_.deps_.cluster.version.allows(kReplyPositionsSince)) {
-    head.version = head.logged_at().packed;
-    head.tag = session_.receipt.tag;
-    head.has_position = 0;
-  }
   if (request.redirect) {
     head.type = ReplyHead::Type::kRedirect;
     body_ = request.saved_command;

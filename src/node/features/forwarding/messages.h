@@ -80,13 +80,11 @@ struct ReplyHead {
   Hit hit = Hit::kUnknown;
   Type type = Type::kReply;
   std::uint8_t took_due_job = 0;  // of a script, whose key only the host can see
-  // It is a logged write, and `tag` is its position in the entry. Release 0.8.0 never sets this,
-  // and its versions are log positions.
-  std::uint8_t has_position = 0;
+  std::uint8_t has_position = 0;  // it is a logged write, and `tag` is its position in the entry
 
   LogPosition logged_at() const {
     return has_position != 0 ? LogPosition::at(Index(index), static_cast<std::uint16_t>(tag))
-                             : LogPosition{version};
+                             : LogPosition();
   }
 };
 

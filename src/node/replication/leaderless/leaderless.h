@@ -104,7 +104,6 @@ class Leaderless final : public MemoryUser {
     requests_.set_clock_offset(offset);
     interpreter_.set_clock_offset(offset);
   }
-  void allow_element_lifetimes(bool is_allowed) { interpreter_.allow_lifetimes(is_allowed); }
 
   void peer(NodeId node, bool up, Incarnation replica, Now now) {
     handshakes_ += up ? 1 : 0;

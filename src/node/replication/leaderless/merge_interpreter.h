@@ -45,8 +45,6 @@ class MergeInterpreter final : public dynamo::Interpreter {
   std::int64_t next_script_time(WallMs now) {
     return script_time_us_ = std::max(clock_offset().rising_us(now), script_time_us_ + 1);
   }
-  bool may_begin_lifetimes() const override { return may_begin_lifetimes_; }
-  void allow_lifetimes(bool is_allowed) { may_begin_lifetimes_ = is_allowed; }
   void set_clock_offset(ClockOffset offset) { scratch_.table().set_clock_offset(offset); }
 
  private:
@@ -85,7 +83,6 @@ class MergeInterpreter final : public dynamo::Interpreter {
   ElementNames names_;
   Version version_;  // of a key that the last handler has written
   std::int64_t script_time_us_ = 0;
-  bool may_begin_lifetimes_ = false;
 };
 
 }  // namespace kvorum::node

@@ -46,7 +46,7 @@ void SessionTokens::on_write(Session& session, const dynamo::Row& row, WallMs no
 
 // The token keeps the earliest of these times.
 void SessionTokens::note_start(dynamo::Token& token, WallMs now) const {
-  if (token.stamp != HybridTime() && version_.allows(kSessionHistorySince)) {
+  if (token.stamp != HybridTime()) {
     token.seen.add(dynamo::history_since(now));
   }
 }

@@ -21,7 +21,6 @@ class SessionTokens {
         membership_(cluster.membership),
         clock_(cluster.clock),
         keyspaces_(cluster.keyspaces),
-        version_(cluster.version),
         leaderless_(leaderless) {}
 
   // The time by which the session's reads judge expiry.
@@ -44,7 +43,6 @@ class SessionTokens {
   Membership& membership_;
   ClusterClock& clock_;
   const Keyspaces& keyspaces_;
-  const VersionGate& version_;
   Leaderless& leaderless_;
 };
 

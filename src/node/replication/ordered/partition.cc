@@ -234,7 +234,7 @@ bool Partition::needs_slice() const {
 void Partition::drain(Output& out, store::Batch& batch, Now now) {
   woken_ = false;
   resumes_ = worker_.is_busy();  // what waits for this task runs in the next iteration
-  group_.advance_clock(now, deps_.version.allows(kClockOffsetsSince));
+  group_.advance_clock(now);
   const auto done_before = proposer_.outbox().done();
   if (worker_.is_busy() && !evaluator_.is_evaluating()) {
     state_.machine->set_listener(events_.listener());

@@ -83,7 +83,7 @@ struct PlacementReport {
   bool complete_led(const Ttls& ttls, const FeedLimits& feeds);
 
   static void each_field(auto& self, auto& field) {
-    bool can_serve = true;  // release 0.8.0 reads it
+    bool can_serve = true;  // nobody reads it, but it has a place in the released bytes
     field(self.placement, can_serve, self.key_room, self.disk_room, self.led, self.arriving,
           self.unready);
     auto ttls = self.led_ttls();

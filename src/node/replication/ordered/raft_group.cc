@@ -47,7 +47,7 @@ Now RaftGroup::log_now(Now now) {
   return {now.mono, clock_.at(now.mono)};
 }
 
-void RaftGroup::advance_clock(Now now, bool logs_offsets) {
+void RaftGroup::advance_clock(Now now) {
   clock_.reach(core_->last_stamp(), now.mono);
   if (core_->role() != raft::Role::kLeader) {
     keeper_ = {};
@@ -58,7 +58,7 @@ void RaftGroup::advance_clock(Now now, bool logs_offsets) {
   const auto offset = state_.machine->clock_offset();
   if (!target) {
     keeper_ = {};
-  } else if (logs_offsets && !KVORUM_MUTANT(kNoClockOffset) && !KVORUM_MUTANT(kSteerAtOnce)) {
+  } else if (!KVORUM_MUTANT(kNoClockOffset) && !KVORUM_MUTANT(kSteerAtOnce)) {
     const auto log_time = clock_.at(now.mono);
     if (keeper_.agrees(offset.to_system(log_time), *target)) {
       target = offset.to_log(*target);

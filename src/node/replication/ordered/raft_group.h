@@ -37,8 +37,7 @@ class RaftGroup {
   const LogClock& clock() const { return clock_; }
   // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
   Now log_now(Now now);
-  // `logs_offsets`: whether the cluster version allows propose_offset().
-  void advance_clock(Now now, bool logs_offsets);
+  void advance_clock(Now now);
   // Logs a new ClockOffset if the system clocks have stepped.
   void propose_offset(Now now);
   // The latest that the leader's log clock can read now. A follower's copy lags behind it.

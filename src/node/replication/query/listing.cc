@@ -248,11 +248,7 @@ Result<void> Listing::begin_scan(Session& session) {
     return {};
   }
   return scans_.reader.check_held(keyspace, {terms_.partition}).and_then([&] {
-    Bytes recorded;
-    kv::ReplyRecorder recorder(recorded);
-    scans_.reader.read(keyspace, {terms_.partition}, command, recorder);
-    scans_.reader.append_prints(keyspace, recorded);
-    return add_scan(keyspace, self, recorded);
+    return add_scan(keyspace, self, scans_.reader.record(keyspace, {terms_.partition}, command));
   });
 }
 
@@ -340,7 +336,6 @@ Result<void> Listing::add_scan(const Keyspace& keyspace, NodeId node, ByteView a
   return {};
 }
 
-// At cluster version 20 a node sends no fingerprints, and then only the keys are compared.
 void Listing::add_key(const Keyspace& keyspace, std::uint64_t cursor, ByteView key,
                       Reader& prints) {
   const auto print = removals_add_up(keyspace) ? prints.fixed<std::uint64_t>() : 1;

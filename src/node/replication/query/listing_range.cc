@@ -19,7 +19,6 @@ void Listing::ask_for_pages(const Session& session) {
     }
   }
   const auto self = scans_.runtime.self();
-  const auto sent = scans_.version.allows(kRangesSince) ? scan_ : encode_as_keys(command);
   range_->own_partitions = parts[self];
   range_->own.emplace(command, parts[self]);
   range_->cursor.reset();
@@ -30,7 +29,7 @@ void Listing::ask_for_pages(const Session& session) {
     }
     if (node != self) {
       scans_.queries.ask(session.id, Query{self, node, 0, scans_.keyspaces.of(session)->id,
-                                           std::move(partitions), sent});
+                                           std::move(partitions), scan_});
     }
   }
 }

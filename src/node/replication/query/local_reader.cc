@@ -93,6 +93,17 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
                         : reply_siblings(*row, clock_.offset(), reply, command.number != 0);
 }
 
+Bytes LocalReader::record(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
+                          const Command& command) {
+  Bytes recorded;
+  kv::ReplyRecorder recorder(recorded);
+  read(keyspace, partitions, command, recorder);
+  if (command.op == Op::kScan) {
+    append_prints(keyspace, recorded);
+  }
+  return recorded;
+}
+
 void LocalReader::append_prints(const Keyspace& keyspace, Bytes& page) const {
   if (!keyspace.leaderless() || !removals_add_up(keyspace)) {
     return;

@@ -40,6 +40,9 @@ class LocalReader {
   // This node must hold the partitions.
   void read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
             const Command& command, ReplyWriter& reply);
+  // The recorded reply of read(), with the fingerprints of a SCAN.
+  Bytes record(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
+               const Command& command);
   // If removals_add_up(), appends a fingerprint(u64) for each key to the recorded reply of SCAN or
   // KV.RANGE. It is 0 if the key no longer exists.
   void append_prints(const Keyspace& keyspace, Bytes& page) const;

@@ -18,11 +18,10 @@ QueryModule::QueryModule(const Deps& deps)
                     reader,
                     deps.leaderless.fencing,
                     deps.ordered.groups,
-                    deps.cluster.version,
                     indexer},
       server({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.queries,
               deps.cluster.keyspaces, deps.auth.users, deps.partitions, deps.ordered.leadership,
-              deps.leaderless.fencing, reader, indexer, deps.cluster.version}) {
+              deps.leaderless.fencing, reader, indexer}) {
   deps.memory.add(indexer);
   deps.ordered.keyspace_reader.set_range_reader(indexer);
 }

@@ -20,17 +20,6 @@
 #include "node/replication/scripts/kill.h"
 
 namespace kvorum::node {
-namespace {
-
-constexpr FeatureVersion kListedPrintsSince{21};
-
-void append_prints(const QueryServer::Deps& deps, const Keyspace& keyspace, Op op, Bytes& reply) {
-  if ((op == Op::kScan || op == Op::kRange) && deps.version.allows(kListedPrintsSince)) {
-    deps.reader.append_prints(keyspace, reply);
-  }
-}
-
-}  // namespace
 
 void QueryServer::on_query(const Query& query) {
   if (auto message = integrity_message(query)) {
@@ -86,7 +75,7 @@ bool QueryServer::continue_range(const Query& query, RangeRead& read) {
   kv::ReplyRecorder recorder(recorded);
   reply_page(read.page, recorder);
   if (held) {
-    append_prints(deps_, *keyspace, Op::kRange, recorded);
+    deps_.reader.append_prints(*keyspace, recorded);
   }
   send_answer(query, held.transform([&recorded] { return std::move(recorded); }));
   return true;
@@ -208,9 +197,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     return std::nullopt;
   }
   return deps_.reader.check_size(query.partitions.front(), command).transform([&] {
-    deps_.reader.read(*keyspace, query.partitions, command, recorder);
-    append_prints(deps_, *keyspace, command.op, recorded);
-    return std::optional(std::move(recorded));
+    return std::optional(deps_.reader.record(*keyspace, query.partitions, command));
   });
 }
 

@@ -10,7 +10,6 @@
 #include "node/base/cluster/keyspaces.h"
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/queries.h"
-#include "node/base/cluster/version_gate.h"
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
 #include "node/base/session/range_read.h"
@@ -36,7 +35,6 @@ class QueryServer {
     const Fencing& fencing;
     LocalReader& reader;
     RangeReader& ranges;
-    const VersionGate& version;
   };
 
   explicit QueryServer(const Deps& deps) : deps_(deps) {}

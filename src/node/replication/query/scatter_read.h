@@ -14,7 +14,6 @@
 #include "node/base/cluster/membership.h"
 #include "node/base/cluster/peer_health.h"
 #include "node/base/cluster/queries.h"
-#include "node/base/cluster/version_gate.h"
 #include "node/base/options.h"
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
@@ -45,7 +44,6 @@ class ScatterRead final : public DataRequest {
     LocalReader& reader;
     const Fencing& fencing;
     const GroupDirectory& groups;
-    const VersionGate& version;
     RangeReader& ranges;
   };
 

@@ -5,7 +5,6 @@
 
 #include "node/base/cluster/leader_zones.h"
 #include "node/base/cluster/module.h"
-#include "node/base/version.h"
 #include "node/replication/ordered/group_directory.h"
 
 namespace kvorum::node {
@@ -57,8 +56,7 @@ MasterNames master_names(const Bytes& configured, const ClusterModule& cluster,
     }
   }
   for (const auto& member : table.members.members) {
-    if (member.state == MemberState::kActive && !member.zone.empty() &&
-        cluster.version.allows(kZoneNamesSince)) {
+    if (member.state == MemberState::kActive && !member.zone.empty()) {
       names.try_emplace(configured + "." + member.zone,
                         zone_master(main, active_in_zone(table.members, member.zone)));
     }

@@ -58,7 +58,6 @@ void StalenessMeter::on_message(const Query& query, StalenessProbe probe) {
     }
   }
   if (probe.report) {
-    // Releases up to 0.7 announce no stop, so their restarts never count as crashes.
     const bool expects_to_run = status::decode_vitals(probe.report->summary).stopping == false;
     cluster_.peer_health.on_uptime(query.from, probe.run, probe.sent, expects_to_run);
     cluster_.peer_health.on_report(query.from, std::exchange(probe.report->health, {}));

@@ -291,18 +291,12 @@ TEST_F(Credentials, RequirepassGivesADisabledUserAPasswordForThePeerPort) {
   EXPECT_THAT(ask(2, {"AUTH b"}), StartsWith("-WRONGPASS"));
 }
 
-TEST_F(Credentials, ThePeerPortClosesOnceAllNodesAreUpgraded) {
-  for (const auto id : all_) {
-    cluster_.wipe(id);
-  }
-  cluster_.old_programs = {1, 2, 3};
+TEST_F(Credentials, ThePeerPortClosesOnceAllMembersHaveThePassword) {
   start(all_);
   on_network_ = true;
   cluster_.crash(3);
-  cluster_.old_programs.clear();
   start({1, 2}, "a");
   EXPECT_EQ(peer_port(1), "-a");
-  EXPECT_FALSE(cluster_.node(1).node->machine(PartitionId(0))->get("peer-passwords"));
   EXPECT_THAT(ask(1, {"AUTH a", "INFO"}), HasSubstr("peer_port_unauthenticated:1"));
   start({3}, "a");
   EXPECT_EQ(peer_port(1), "a");

@@ -52,14 +52,6 @@ class Ranges : public PlacementFixture {
     const auto& rows = machine().table().rows();
     return rows.has_index() ? rows.index().memory_bytes() : 0;
   }
-  void keep_old_version() {
-    cluster->old_programs = {3};
-    for (const auto id : nodes) {
-      cluster->wipe(id);
-    }
-    restart_all();
-    ASSERT_EQ(status_word(cluster->ask(1, "KV.STATUS"), "cluster-version"), "20");
-  }
   void expect_samples_everywhere() {
     TestClient ordered(*cluster, 1, "0");
     TestClient leaderless(*cluster, 1);
@@ -102,19 +94,6 @@ TEST_F(Ranges, NodesWithoutAReplicaListThemToo) {
   start(5);
   place();
   expect_samples_everywhere();
-}
-
-TEST_F(Ranges, OlderNodesAreAskedForKeys) {
-  start(5);
-  keep_old_version();
-  place();
-  cluster->intercept = [](const Query& query) {
-    EXPECT_FALSE(query.command.starts_with(static_cast<char>(Op::kRange)));
-    return false;
-  };
-  expect_samples_everywhere();
-  EXPECT_THAT(TestClient(*cluster, 1, "0").packet({"MULTI", "KV.RANGE PREFIX {a}", "EXEC"}).back(),
-              HasSubstr("until all nodes run this version"));
 }
 
 TEST_F(Ranges, AQuorumCorrectsAStaleReplica) {

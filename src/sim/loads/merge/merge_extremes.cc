@@ -51,9 +51,4 @@ std::optional<Violation> MergeExtremes::check(const wire::Reply& reply) {
   return std::nullopt;
 }
 
-void MergeExtremes::forget() {
-  maximum_ = minimum_ = 0;
-  element_.clear();
-}
-
 }  // namespace kvorum::sim

@@ -20,7 +20,6 @@ class MergeExtremes {
   // Takes the reply of EXEC for that transaction.
   std::optional<Violation> check(const wire::Reply& reply);
   // The next check expects nothing of earlier transactions.
-  void forget();
 
  private:
   std::int64_t sent_score_ = 0;

@@ -226,9 +226,6 @@ void MergeLoad::send_extremes(Client& client) {
       return pause(client);
     }
     ++counts_["merge transactions"];
-    if (options_.upgrade_ms != 0 && options_.member_ms != 0) {
-      client.extremes.forget();  // before an upgrade, placements do not list all former replicas
-    }
     const auto violation = client.extremes.check(reply);
     if (violation && has_guarantees_ && is_tracked()) {
       cluster_.fail(Failure::kSafety, violation->invariant, violation->why);

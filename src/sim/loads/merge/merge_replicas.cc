@@ -238,7 +238,6 @@ ElementValues MergeReplicas::values_of(const dynamo::MergeRecord& record, std::s
 
 void MergeReplicas::check_entries(NodeId node, MergeHistory& key,
                                   const dynamo::MergeRecord& record) {
-  counts_["merge records with expired entries"] += record.hidden_before().packed != 0 ? 1 : 0;
   counts_["merge records with several deadlines"] += record.expires_in_parts() ? 1 : 0;
   record.each_entries([&](dynamo::ValueType type, ByteView name, const dynamo::Entries& entries) {
     const auto where = [&] {

@@ -139,12 +139,9 @@ TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
   EXPECT_EQ(counts["leaderless requests"], 0U);
 }
 
-// It takes a write on one replica, after a TTL has ended on another. Only a set from before the
-// upgrade hides entries by their timestamps. In a newer one, each member has its own deadline.
+// It takes a write on one replica, after a TTL has ended on another.
 TEST(MergeLoadTest, ReachesWritesThatSurviveAnExpiry) {
   SKIP_UNLESS_LONG_RUN();
-  auto before_upgrade = run_seeds(2, "corner=merged-sets upgrade_ms=60000");
-  EXPECT_GT(before_upgrade["merge records with expired entries"], 0U);
   EXPECT_GT(run_seeds(1, "corner=merged-sets")["merge records with several deadlines"], 0U);
 }
 
