@@ -182,7 +182,7 @@ class MixedForwarding(unittest.TestCase):
         shutil.rmtree(cluster.data)
         subprocess.run([release(), "cluster", "start", "--nodes", "4", "--partitions", "4",
                         "--base-port", str(cluster.base), "--data", cluster.data, "--detach",
-                        "--redis-cluster", str(cluster.base + PORT_OFFSET)],
+                        "--redis-cluster", str(cluster.base + PORT_OFFSET), "--databases", "1"],
                        capture_output=True, timeout=120, check=True)
         place(cluster)
         cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", "scope=partition")
