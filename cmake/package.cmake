@@ -52,7 +52,8 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY
 set(CPACK_PACKAGE_DESCRIPTION
     "Redis clients connect to any node; each request can choose its consistency level.\n\
 An acknowledged write survives the failure of any one of three nodes.")
-set(CPACK_STRIP_FILES ON)
+# The program is stripped, and its symbols go into kvorum-dbgsym_*.ddeb, for crash reports.
+set(CPACK_DEBIAN_DEBUGINFO_PACKAGE ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers")

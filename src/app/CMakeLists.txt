@@ -22,7 +22,7 @@ kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}
   DEPS base model text access wire front rdb dynamo kv commands node store net client trace psync
        health
-  LIBS OpenSSL::SSL fmt spdlog::spdlog edit
+  LIBS OpenSSL::SSL fmt spdlog::spdlog edit stdc++exp
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 kvorum_cold(kvorum_app)

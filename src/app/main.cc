@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "app/command_line.h"
+#include "app/crash_report.h"
 #include "app/large_blocks.h"
 
 // jemalloc looks for it. A thread that only waits has an arena whose freed memory nobody would give
@@ -15,6 +16,7 @@ const char* malloc_conf =
 
 int main(int argc, char** argv) {
   ::umask(::umask(0) | S_IRWXO);  // nearly every file that it writes has keys, values or secrets
+  kvorum::app::report_crashes();
   kvorum::app::prepare_large_blocks();
   return kvorum::app::run_command_line(argc, argv);
 }

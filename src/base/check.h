@@ -1,8 +1,9 @@
 // Broken invariants. CHECK is on in every build: it prints the expression with both values, then
-// aborts.
+// aborts. Of a string it prints only the length. A message must quote no key, value or password.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "base/format.h"
 
@@ -39,6 +40,8 @@ template <class T>
 std::string show(const T& value) {
   if constexpr (requires { value.value(); }) {
     return show(value.value());
+  } else if constexpr (requires { value.size(); std::string_view(value); }) {
+    return fmt::format("{} bytes", value.size());
   } else if constexpr (fmt::is_formattable<T>::value) {
     return fmt::format("{}", value);
   } else {
@@ -46,12 +49,18 @@ std::string show(const T& value) {
   }
 }
 
+template <class A, class B>
+[[noreturn, gnu::noinline]] void fail_comparison(const A& a, const B& b, const char* file, int line,
+                                                 const char* expression) noexcept {
+  fail(file, line, expression, "{} against {}", show(a), show(b));
+}
+
 // A function, so that what a and b are made from lives until the comparison is over.
 template <class A, class B, class Holds>
 void compare(const A& a, const B& b, Holds holds, const char* file, int line,
              const char* expression) {
   if (!holds(a, b)) [[unlikely]] {
-    fail(file, line, expression, "{} against {}", show(a), show(b));
+    fail_comparison(a, b, file, line, expression);
   }
 }
 

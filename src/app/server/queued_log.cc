@@ -28,9 +28,15 @@ constexpr std::array kLogLevelColors{"\033[37m",   "\033[36m",   "\033[32m",
 
 std::atomic<const std::atomic<bool>*> process_log_is_pending = nullptr;
 std::atomic<int> erased_prompt_event = -1;
-std::array<struct sigaction, NSIG> earlier_crash_actions;
 
-// Gives up if the reader has gone, or the disk is full.
+// A pipe that is writable accepts PIPE_BUF bytes without blocking.
+bool log_output_has_room(int descriptor, std::size_t bytes) {
+  pollfd writable{descriptor, POLLOUT, 0};
+  return bytes <= PIPE_BUF && ::poll(&writable, 1, 0) == 1;
+}
+
+}  // namespace
+
 void write_log_bytes(int descriptor, std::string_view bytes) {
   while (!bytes.empty()) {
     if (const auto written = ::write(descriptor, bytes.data(), bytes.size()); written > 0) {
@@ -43,32 +49,6 @@ void write_log_bytes(int descriptor, std::string_view bytes) {
     }
   }
 }
-
-// A pipe that is writable accepts PIPE_BUF bytes without blocking.
-bool log_output_has_room(int descriptor, std::size_t bytes) {
-  pollfd writable{descriptor, POLLOUT, 0};
-  return bytes <= PIPE_BUF && ::poll(&writable, 1, 0) == 1;
-}
-
-// A fault happens again after the return, and then meets the default action or a sanitizer's.
-void drain_log_at_crash(int number, siginfo_t* info, void*) {
-  QueuedLog::drain();
-  ::sigaction(number, &earlier_crash_actions[static_cast<std::size_t>(number)], nullptr);
-  if (info->si_code <= 0) {  // a process has sent the signal
-    ::raise(number);
-  }
-}
-
-void catch_crash_signals() {
-  struct sigaction action{};
-  action.sa_sigaction = drain_log_at_crash;
-  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-  for (const int number : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {
-    ::sigaction(number, &action, &earlier_crash_actions[static_cast<std::size_t>(number)]);
-  }
-}
-
-}  // namespace
 
 std::shared_ptr<QueuedLog> QueuedLog::start(int descriptor) {
   auto log = std::make_shared<QueuedLog>();
@@ -99,7 +79,6 @@ std::shared_ptr<QueuedLog> QueuedLog::of_process() {
       std::setvbuf(stream, nullptr, _IOLBF, BUFSIZ);
       stderr = stream;  // glibc's standard streams are variables
     }
-    catch_crash_signals();
     return log;
   }();
   return kLog;

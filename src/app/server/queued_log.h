@@ -18,6 +18,9 @@
 
 namespace kvorum::app {
 
+// Gives up if the reader has gone, or the disk is full. Safe in a signal handler.
+void write_log_bytes(int descriptor, std::string_view bytes);
+
 class QueuedLog final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   // One buffer is filled while the other is written.
@@ -31,7 +34,7 @@ class QueuedLog final : public spdlog::sinks::base_sink<std::mutex> {
   static std::shared_ptr<QueuedLog> start(int descriptor);
 
   // The log on this process's standard error. From the first call on, it also takes what is printed
-  // to `stderr`, such as a failed CHECK, and a crash calls drain().
+  // to `stderr`, such as a failed CHECK.
   static std::shared_ptr<QueuedLog> of_process();
   // Gives that log a second to write its pending lines. Safe in a signal handler.
   static void drain();

@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "app/crash_report.h"
 #include "base/check.h"
 
 namespace kvorum::app::queued_log_test {
@@ -71,6 +72,7 @@ TEST(QueuedLog, CountsTheLinesThatAStalledReaderMissesAndKeepsErrors) {
 }
 
 void crash_after_queued_lines(bool stalls) {
+  report_crashes();
   if (std::array<int, 2> ends{}; stalls && ::pipe(ends.data()) == 0) {
     ::dup2(ends[1], STDERR_FILENO);
   }
@@ -85,7 +87,7 @@ void crash_after_queued_lines(bool stalls) {
 TEST(QueuedLogDeathTest, ACrashWritesTheQueuedLinesAndThenItsCause) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_EXIT(crash_after_queued_lines(false), testing::KilledBySignal(SIGABRT),
-              "the last line.*broken invariant");
+              "the last line.*broken invariant.*crashed with SIGABRT");
 }
 
 TEST(QueuedLogDeathTest, AStalledReaderDoesNotPreventACrash) {

@@ -145,6 +145,17 @@ class Crashes(ClusterTest):
                         lost.append(key)
         self.assertEqual(lost, [])
 
+    def test_a_fatal_signal_logs_the_version_and_a_stack(self):
+        self.cluster.ask(1, "SET", "secret-key", "secret-value")
+        self.cluster.signal(1, signal.SIGSEGV)
+        wait_for(lambda: self.cluster.pid(1) is None, "the node to end")
+        with open(os.path.join(self.cluster.data, "node1.log"), encoding="utf-8") as file:
+            log = file.read()
+        version = re.escape(run("--version").stdout.strip())
+        self.assertRegex(log, version + r" crashed with SIGSEGV in thread \d+ .*\n(  #\d.*\n){3}")
+        self.assertRegex(log, r"#\d+ kvorum 0x[0-9a-f]+\n")
+        self.assertNotIn("secret-", log)
+
     def test_increments_over_a_leader_kill_are_counted_once(self):
         counted = unknown = 0
         victim = self.cluster.leader()
