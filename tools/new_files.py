@@ -118,7 +118,7 @@ def main() -> int:
     if not shutil.which(CLANG_TIDY):
         sys.exit(f"new_files: {CLANG_TIDY} is missing: run ./dev setup lint")
     longest_first = sorted(batches(sources), key=len, reverse=True)
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         said = list(pool.map(lambda batch: clang_tidy(batch, sources), longest_first))
     said += python_linters([path for path in new if path.endswith(".py")])
     said += script_linters.javascript(new)
