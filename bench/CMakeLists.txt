@@ -8,7 +8,7 @@ endif()
 
 # For instructions.py. It links the same code and allocator as the program.
 find_path(CALLGRIND_INCLUDE valgrind/callgrind.h)
-if(CALLGRIND_INCLUDE AND JEMALLOC)
+if(CALLGRIND_INCLUDE)
   add_executable(request_path request_path.cc ../src/node/tests/test_cluster.cc
                  ../src/node/base/session/test_connections.cc)
   target_link_libraries(request_path PRIVATE kvorum_front kvorum_node kvorum_wire ${JEMALLOC})

@@ -1,10 +1,20 @@
 # Unity builds: most of a compilation is parsing headers and instantiating their templates, so
 # several sources are compiled as one. Names in the unnamed namespaces of one library must differ.
-#
-# Batches follow directories, so a new file changes only the batches of its own directory.
 set(CMAKE_UNITY_BUILD ON)
 set(KVORUM_BATCH_FILES 0 CACHE STRING
     "one directory per unity batch, with at most this many files; 0: few large batches")
+
+set(KVORUM_BUILD_JOBS 1 CACHE STRING "the compilers that run at once; ./dev sets it")
+
+# Each further batch parses the headers again, so batches get smaller only where cores would idle.
+# The package keeps large ones, so that its speed does not depend on the machine that builds it.
+if(KVORUM_BUILD_JOBS LESS 8 OR KVORUM_PROFILE)
+  set(max_batch_bytes 1000000)  # for which GCC takes about 3 GB
+elseif(KVORUM_BUILD_JOBS LESS 16)
+  set(max_batch_bytes 370000)
+else()
+  set(max_batch_bytes 200000)
+endif()
 
 function(kvorum_set_batch target batch)
   string(MAKE_C_IDENTIFIER ${batch} batch)
@@ -45,20 +55,44 @@ function(kvorum_small_batches target limit)
   endforeach()
 endfunction()
 
-# For a quick first build: each element of `batches`, such as `auth+stats` or `tests/[a-l]`, has
-# patterns for the beginning of the paths of one batch. The first match counts, and all other files
-# form one more batch.
-function(kvorum_large_batches target batches)
+# Divides the files evenly into batches of about max_batch_bytes at most. A directory stays whole.
+function(kvorum_sized_batches target name)
+  set(total 1)
   foreach(file ${ARGN})
-    set(batch rest)
-    foreach(candidate ${batches})
-      string(REPLACE + | pattern ${candidate})
-      if(batch STREQUAL rest AND file MATCHES "^(${pattern})")
-        string(REGEX MATCH "^[^+]+" batch ${candidate})
-      endif()
-    endforeach()
-    kvorum_set_batch(${target} ${batch} ${file})
+    cmake_path(GET file PARENT_PATH directory)
+    list(APPEND directories /${directory})
+    list(APPEND files_in_/${directory} ${file})
+    set(bytes 0)
+    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${file})  # unless it is generated
+      file(SIZE ${CMAKE_CURRENT_SOURCE_DIR}/${file} bytes)
+    endif()
+    math(EXPR bytes_in_/${directory} "${bytes_in_/${directory}} + ${bytes}")
+    math(EXPR total "${total} + ${bytes}")
   endforeach()
+  list(REMOVE_DUPLICATES directories)
+  math(EXPR batches "(${total} + ${max_batch_bytes} - 1) / ${max_batch_bytes}")
+  set(position 0)
+  foreach(directory ${directories})
+    math(EXPR batch "(${position} + ${bytes_in_${directory}} / 2) * ${batches} / ${total}")
+    kvorum_set_batch(${target} ${name}_${batch} ${files_in_${directory}})
+    math(EXPR position "${position} + ${bytes_in_${directory}}")
+  endforeach()
+endfunction()
+
+# For a quick first build: each element of `groups`, such as `auth+stats` or `tests/[a-l]`, has
+# patterns for the beginning of the paths of one group. The first match counts, and all other files
+# form one more group. A group is one batch, unless it is too large.
+function(kvorum_large_batches target groups)
+  set(rest ${ARGN})
+  foreach(group ${groups})
+    string(REPLACE + | pattern ${group})
+    string(REGEX MATCH "^[^+]+" name ${group})
+    set(files ${rest})
+    list(FILTER files INCLUDE REGEX "^(${pattern})")
+    list(FILTER rest EXCLUDE REGEX "^(${pattern})")
+    kvorum_sized_batches(${target} ${name} ${files})
+  endforeach()
+  kvorum_sized_batches(${target} rest ${rest})
 endfunction()
 
 function(kvorum_batches target batches)

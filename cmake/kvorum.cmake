@@ -8,6 +8,11 @@ find_program(CCACHE ccache)
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
 endif()
+# With the C library's allocator, GCC spends 6 % of its time in malloc and free.
+find_library(JEMALLOC jemalloc REQUIRED)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env LD_PRELOAD=${JEMALLOC} MALLOC_CONF=thp:always)
+endif()
 find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
@@ -41,11 +46,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC takes the names of a scoped enumeration for shadows of global ones.
   target_compile_options(kvorum_flags INTERFACE -Wshadow=local)
   # GCC warns of what its own inlining made up, and under a sanitizer of fences, too.
-  target_compile_options(kvorum_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict
-                         -Wno-stringop-overread -Wno-tsan)
-  # In a unity build every source is an included file, whose unnamed namespace GCC takes for that of
-  # a header.
-  target_compile_options(kvorum_flags INTERFACE -Wno-subobject-linkage)
+  target_compile_options(kvorum_flags INTERFACE -Wno-maybe-uninitialized -Wno-stringop-overread
+                         -Wno-tsan)
   # GCC collects its own garbage from 128 MB on, which takes a tenth of a large batch's time.
   # With these, it first does at 2 GB, and the largest batch stays below 3 GB.
   target_compile_options(kvorum_flags INTERFACE --param=ggc-min-heapsize=1300000
@@ -120,16 +122,18 @@ function(kvorum_link_first program)
 endfunction()
 
 # kvorum_library(FOLDER [DEPS folders...] [LIBS external...] [BATCHES a+b...] [EXCLUDE files...]
-#                [EXTRA_SOURCES files...] [EXTRA_TESTS files...] [LONG_TESTS filters...]
-#                [TEST_DEPS folders...] [TEST_LIBS external...] [TEST_BATCHES a+b...])
+#                [COLD patterns...] [EXTRA_SOURCES files...] [EXTRA_TESTS files...]
+#                [LONG_TESTS filters...] [TEST_DEPS folders...] [TEST_LIBS external...]
+#                [TEST_BATCHES a+b...])
 #
 # The library kvorum_FOLDER, the test program FOLDER_test and the fuzz targets, from the files of
 # the current directory (cmake/sources.cmake). DEPS are the folders that it may include, TEST_DEPS
 # those that only its tests may; tools/tidy.py reads them here and compares them with #include
-# lines. BATCHES divides a large library by its subdirectories (cmake/batches.cmake).
+# lines. BATCHES divides a large library by its subdirectories (cmake/batches.cmake). COLD has
+# patterns for the beginning of the paths of files that run rarely (cmake/optimization.cmake).
 function(kvorum_library folder)
-  set(keywords DEPS LIBS BATCHES EXCLUDE EXTRA_SOURCES EXTRA_TESTS LONG_TESTS TEST_DEPS TEST_LIBS
-      TEST_BATCHES)
+  set(keywords DEPS LIBS BATCHES COLD EXCLUDE EXTRA_SOURCES EXTRA_TESTS LONG_TESTS TEST_DEPS
+      TEST_LIBS TEST_BATCHES)
   cmake_parse_arguments(ARG "" "" "${keywords}" ${ARGN})
   set(target kvorum_${folder})
   list(TRANSFORM ARG_DEPS PREPEND kvorum_)
@@ -137,7 +141,19 @@ function(kvorum_library folder)
   kvorum_find_sources(${ARG_EXCLUDE})
   list(APPEND sources ${ARG_EXTRA_SOURCES})
   list(APPEND tests ${ARG_EXTRA_TESTS})
-  add_library(${target} STATIC ${sources})
+  add_library(${target} STATIC)
+  if(ARG_COLD AND KVORUM_BATCH_FILES EQUAL 0)
+    list(JOIN ARG_COLD | pattern)
+    if(cold_optimization STREQUAL -Og)
+      set(cold ${sources})
+      list(FILTER cold INCLUDE REGEX "^(${pattern})")
+      list(REMOVE_ITEM sources ${cold})
+      kvorum_cold_library(${target} ${cold})
+    else()
+      list(PREPEND ARG_BATCHES "cold+${pattern}")  # as optimized as the rest
+    endif()
+  endif()
+  target_sources(${target} PRIVATE ${sources})
   target_link_libraries(${target} PUBLIC kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
   kvorum_batches(${target} "${ARG_BATCHES}" ${sources})
   kvorum_precompile(${target} source_headers)

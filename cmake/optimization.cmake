@@ -13,9 +13,14 @@ if(MOLD AND NOT KVORUM_PROFILE)
   set(cold_optimization -Og)
 endif()
 
-# -O2 implies these flags, and GCC rejects a precompiled header that differs from a source in them.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # -O2 implies these flags, and GCC rejects a precompiled header that differs in them.
   target_compile_options(kvorum_flags INTERFACE -munroll-only-small-loops -mvzeroupper)
+  if(NOT KVORUM_PROFILE)
+    # These passes cost much and gain nothing on a processor that reorders instructions.
+    target_compile_options(kvorum_flags INTERFACE -fno-schedule-insns2 -fno-ipa-icf
+                           -fno-rerun-cse-after-loop)
+  endif()
 endif()
 
 # For code that handles much data, but no request of a server.
@@ -26,28 +31,15 @@ endfunction()
 # For flags, configuration, administration and reports.
 function(kvorum_cold target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:${cold_optimization}>)
+  kvorum_precompile(${target} ${cold_headers})
 endfunction()
 
-# The cold files of a library on the request path, as patterns for the beginning of their paths.
-# They become a second library, which is linked after all of the request path.
-function(kvorum_cold_batch target)
-  if(KVORUM_BATCH_FILES GREATER 0)
-    return()
-  endif()
-  list(JOIN ARGN | pattern)
-  get_target_property(hot ${target} SOURCES)
-  set(cold ${hot})
-  list(FILTER hot EXCLUDE REGEX "^(${pattern})")
-  list(FILTER cold INCLUDE REGEX "^(${pattern})")
-  if(NOT cold_optimization STREQUAL -Og)
-    kvorum_set_batch(${target} cold ${cold})  # as optimized as the rest
-    return()
-  endif()
-  set_property(TARGET ${target} PROPERTY SOURCES ${hot})
-  add_library(${target}_cold STATIC ${cold})
+# The cold files of a library on the request path become a second library, which is linked after all
+# of the request path.
+function(kvorum_cold_library target)
+  add_library(${target}_cold STATIC ${ARGN})
   target_link_libraries(${target}_cold PRIVATE ${target})
   target_link_libraries(${target} INTERFACE ${target}_cold)
-  kvorum_set_batch(${target}_cold cold ${cold})
-  kvorum_precompile(${target}_cold source_headers)
+  kvorum_batches(${target}_cold "" ${ARGN})
   kvorum_cold(${target}_cold)
 endfunction()

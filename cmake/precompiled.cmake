@@ -9,6 +9,7 @@ function(kvorum_precompiled_library name)
   target_precompile_headers(${name} PRIVATE ${ARGN})
 endfunction()
 
+set(cold_headers source_headers)
 if(KVORUM_PRECOMPILE)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # Without a timestamp in them, ccache recognizes the headers again.
@@ -26,6 +27,12 @@ if(KVORUM_PRECOMPILE)
       <boost/unordered/unordered_flat_map.hpp> <boost/unordered/unordered_map.hpp>
       <fmt/format.h>)
   kvorum_precompiled_library(source_headers ${common_headers})
+  # GCC takes its options for inlining from the precompiled header, and not from the command line.
+  if(CMAKE_BUILD_TYPE STREQUAL "Release")
+    set(cold_headers cold_headers)
+    kvorum_precompiled_library(cold_headers ${common_headers})
+    target_compile_options(cold_headers PRIVATE ${cold_optimization})
+  endif()
   if(GTest_FOUND)
     kvorum_precompiled_library(test_headers ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
     target_link_libraries(test_headers PRIVATE GTest::gmock GTest::gtest)  # for their definitions
@@ -33,9 +40,9 @@ if(KVORUM_PRECOMPILE)
   endif()
 endif()
 
-# `headers` is source_headers or test_headers.
+# `headers` is source_headers, cold_headers or test_headers. A later call replaces an earlier one.
 function(kvorum_precompile target headers)
   if(KVORUM_PRECOMPILE)
-    target_precompile_headers(${target} REUSE_FROM ${headers})
+    set_property(TARGET ${target} PROPERTY PRECOMPILE_HEADERS_REUSE_FROM ${headers})
   endif()
 endfunction()

@@ -26,17 +26,17 @@ in_preset() (
 )
 
 configure_preset() {
-  local preset=$1 log
+  local preset=$1 log configure=(cmake --preset "$1" "-DKVORUM_BUILD_JOBS=$(build_jobs)")
   cmake --list-presets >/dev/null 2>&1 ||
     die "CMake is missing, or cannot read CMakePresets.json: kvorum needs $needs"
   say "building $preset"
   export CCACHE_SLOPPINESS=pch_defines,time_macros # so that ccache accepts precompiled headers
   # It recognizes a source in another clone, unless Clang's precompiled header has this one's paths.
   [ "$preset" = dev ] || export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
-  log=$(cmake --preset "$preset" 2>&1) || die "configuring $preset failed:"$'\n'"$log"
+  log=$("${configure[@]}" 2>&1) || die "configuring $preset failed:"$'\n'"$log"
   case $log in
     # Another compiler than last time: CMake began anew and lost the preset's other settings.
-    *"cache to be deleted"*) cmake --preset "$preset" >/dev/null || die "configuring failed" ;;
+    *"cache to be deleted"*) "${configure[@]}" >/dev/null || die "configuring failed" ;;
   esac
 }
 

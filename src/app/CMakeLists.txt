@@ -43,13 +43,12 @@ target_link_libraries(kvorum PRIVATE kvorum_instruments)
 add_executable(kvorum_partial EXCLUDE_FROM_ALL main.cc ${partial})
 foreach(program kvorum kvorum_partial)
   target_link_libraries(${program} PRIVATE kvorum_app)
+  target_link_options(${program} PRIVATE LINKER:--build-id)  # names its file of symbols
   kvorum_cold(${program})
-  kvorum_precompile(${program} source_headers)
   list(TRANSFORM request_path PREPEND kvorum_ OUTPUT_VARIABLE libraries)
   kvorum_link_first(${program} ${libraries})
   if(NOT KVORUM_SANITIZE)
-    find_library(JEMALLOC jemalloc REQUIRED)  # rows are very many small blocks
-    target_link_libraries(${program} PRIVATE ${JEMALLOC})
+    target_link_libraries(${program} PRIVATE ${JEMALLOC})  # rows are very many small blocks
   endif()
 endforeach()
 kvorum_link_first(kvorum kvorum_sim kvorum_check kvorum_load_generator)

@@ -1,3 +1,3 @@
 kvorum_library(commands
-  DEPS base model access dynamo kv)
-kvorum_cold_batch(kvorum_commands "[a-z_]*_reply")
+  DEPS base model access dynamo kv
+  COLD "[a-z_]*_reply")

@@ -1,10 +1,5 @@
 set(request_modules admission+session+auth+leaderless+pubsub+forwarding+cluster_port+advisor)
-kvorum_library(node
-  DEPS base model access raft dynamo rdb kv script store commands health
-  BATCHES "dispatch+(base|replication|features)/(${request_modules})"
-  TEST_BATCHES "tests/([a-z]*/)?[a-l][a-z_]*[.]cc" tests/
-  LONG_TESTS LargeChangeModel.*)
-kvorum_cold_batch(kvorum_node
+set(cold_files
   control/ "reporting/(audit|sentinel|staleness)/" "features/(backup|policy)/"
   "features/advisor/(advice|advise_command|module|observations|summary|write_pattern)"
   "base/auth/(acl_command|password_reset|peer_passwords|user_store|users_change)"
@@ -12,6 +7,12 @@ kvorum_cold_batch(kvorum_node
   "replication/ordered/[a-z]*/(leader_choice|reconfigurer|repair_command|voter_recovery)"
   features/cluster_port/cluster_command
   "reporting/stats/(cluster_health|info|node_settings|saves|status|topology|[a-z_]*_command)")
+kvorum_library(node
+  DEPS base model access raft dynamo rdb kv script store commands health
+  BATCHES "dispatch+(base|replication|features)/(${request_modules})"
+  COLD ${cold_files}
+  TEST_BATCHES "tests/([a-z]*/)?[a-l][a-z_]*[.]cc" tests/
+  LONG_TESTS LargeChangeModel.*)
 
 foreach(fuzzer lane_fuzz query_fuzz)
   if(TARGET ${fuzzer})
