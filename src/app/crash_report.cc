@@ -17,6 +17,7 @@
 #include <ctime>
 #include <exception>
 #include <memory_resource>
+#include <optional>
 #include <stacktrace>
 #include <system_error>
 
@@ -72,25 +73,31 @@ void write_crash_report(int number, const std::pmr::stacktrace& stack) {
 }
 
 // The signal arrives again if the log's reader or a lock holds up the report.
-void limit_crash_report(int number) {
+std::optional<timer_t> limit_crash_report(int number) {
   sigevent event{};
   event.sigev_notify = SIGEV_SIGNAL;
   event.sigev_signo = number;
   const itimerspec delay{.it_interval = {}, .it_value = {kCrashReportSeconds, 0}};
-  if (timer_t timer{}; ::timer_create(CLOCK_MONOTONIC, &event, &timer) == 0) {
-    ::timer_settime(timer, 0, &delay, nullptr);
+  timer_t timer{};
+  if (::timer_create(CLOCK_MONOTONIC, &event, &timer) != 0) {
+    return std::nullopt;
   }
+  ::timer_settime(timer, 0, &delay, nullptr);
+  return timer;
 }
 
 void on_crash(int number, siginfo_t* info, void*) {
   if (pid_t first = 0; crashed_thread.compare_exchange_strong(first, ::gettid())) {
     crash_signal = number;
-    limit_crash_report(number);
+    const auto timer = limit_crash_report(number);
     std::array<std::stacktrace_entry, 2 * kMaxCrashFrames> room;
     std::pmr::monotonic_buffer_resource memory(room.data(), sizeof room);
     const auto stack = std::pmr::stacktrace::current(kHandlerFrames, kMaxCrashFrames, &memory);
     QueuedLog::drain();
     write_crash_report(number, stack);
+    if (timer) {
+      ::timer_delete(*timer);  // its signal would interrupt a sanitizer's report
+    }
   } else {
     if (first != ::gettid() && info->si_code != SI_TIMER) {
       ::poll(nullptr, 0, kCrashReportSeconds * 1000);  // another thread is writing its report
@@ -100,7 +107,8 @@ void on_crash(int number, siginfo_t* info, void*) {
   }
   // A fault happens again after the return, and then meets the default action or a sanitizer's.
   ::sigaction(number, &earlier_crash_actions[static_cast<std::size_t>(number)], nullptr);
-  if (info->si_code <= 0) {  // a process has sent the signal
+  // A breakpoint, a forbidden system call and a signal from a process do not happen again.
+  if (number == SIGTRAP || number == SIGSYS || info->si_code <= 0) {
     std::raise(number);
   }
 }

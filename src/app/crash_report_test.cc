@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <stdexcept>
@@ -34,6 +36,14 @@ using testing::Not;
 }
 
 [[gnu::noinline]] void throw_error() { throw std::runtime_error("secret"); }
+
+// The kernel reports a breakpoint in this way, and execution would continue behind it.
+[[gnu::noinline]] void hit_breakpoint() {
+  siginfo_t info{};
+  info.si_signo = SIGTRAP;
+  info.si_code = TRAP_BRKPT;
+  ::syscall(SYS_rt_tgsigqueueinfo, ::getpid(), ::gettid(), SIGTRAP, &info);
+}
 
 auto report_of(const std::string& signal, const std::string& thread, const std::string& function) {
   return AllOf(ContainsRegex(fmt::format("kvorum {} crashed with {} in thread [0-9]+ \\({}\\)\n",
@@ -70,8 +80,13 @@ TEST_F(CrashReportDeathTest, AnOverflowOfAFibersStackIsReported) {
 }
 
 TEST_F(CrashReportDeathTest, ASignalFromAProcessStillEndsIt) {
-  EXPECT_EXIT((report_crashes(), std::raise(SIGTRAP)), KilledBySignal(SIGTRAP),
-              report_of("SIGTRAP", "main", "TestBody"));
+  EXPECT_EXIT((report_crashes(), std::raise(SIGABRT)), KilledBySignal(SIGABRT),
+              report_of("SIGABRT", "main", "TestBody"));
+}
+
+TEST_F(CrashReportDeathTest, ExecutionDoesNotContinueBehindABreakpoint) {
+  EXPECT_EXIT((report_crashes(), hit_breakpoint()), KilledBySignal(SIGTRAP),
+              report_of("SIGTRAP", "main", "hit_breakpoint"));
 }
 
 TEST_F(CrashReportDeathTest, AFailedCheckShowsOnlyTheLengthsOfStrings) {
