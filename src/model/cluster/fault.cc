@@ -16,8 +16,6 @@ using Verb = FaultCommand::Verb;
 constexpr std::size_t kLongestWord = 32;
 constexpr DurationRules kFaultTimeRules{.resolution = std::chrono::microseconds(1),
                                         .max = std::chrono::hours(24)};
-// Earlier releases read the number before the unit into 32 bits.
-constexpr Duration kMaxInMicroseconds = std::chrono::microseconds(UINT32_MAX);
 constexpr SizeRules kBandwidthBits{
     .min = 100'000, .max = 100'000'000'000, .round_down = true, .redis_units = true};
 
@@ -160,9 +158,6 @@ class FaultParser {
     if (!duration) {
       complain("{}", duration.error().detail);
       return {};
-    }
-    if (*duration > kMaxInMicroseconds && *duration % 1ms != Duration()) {
-      complain("'{}' is not a multiple of 1ms", word);
     }
     command_.text.resize(command_.text.size() - word.size());
     command_.text += format_duration(*duration);

@@ -128,7 +128,6 @@ TEST(Fault, WhatIsWrongIsNamed) {
       {"delay 1 2 86401s", "'86401s' is not a duration from 0s to 86400s"},
       {"delay 1 2 99999999999s", "'99999999999s' is not a duration from 0s to 86400s"},
       {"delay 1 2 500ns", "'500ns' is not a multiple of 1us"},
-      {"cut 1 2 for 4294967297us", "'4294967297us' is not a multiple of 1ms"},
       {"delay 1 2 5ms jitter 6ms", "the jitter cannot exceed the delay"},
       {"disk * 5ms", "this subcommand needs one specific node"},
       {"disk 1 -5ms", "'-5ms' is not a duration from 0s to 86400s"},
