@@ -260,7 +260,7 @@ int check_files(const CheckOptions& options, const std::vector<std::string>& fil
     return complain(kBadInput, history.error().detail);
   }
   for (const auto& warning : history->warnings) {
-    complain(kOk, fmt::format("warning: {}: {}", history->source, warning));
+    complain(kOk, "warning: " + warning);
   }
   return Judgement(options, *history, quoted_files).run();
 }

@@ -116,8 +116,9 @@ Result<void> look_at_clients(History& history) {
     }
     if (overlaps > 0) {
       history.warnings.push_back(fmt::format(
-          "client {}: {} began while another one of the same client was open (first on line {})",
-          history.clients[c],
+          "{}: client {}: {} began while another one of the same client was open (first on line "
+          "{})",
+          history.source, history.clients[c],
           overlaps == 1 ? "one operation" : fmt::format("{} operations", overlaps), first->line));
     }
   }
@@ -156,8 +157,8 @@ Result<void> finish(const LoadOptions& options, History& history) {
       operation.end_ns += operation.end_ns == kNever ? 0 : options.clock_error_ns;
     }
     history.warnings.push_back(
-        fmt::format("every interval was widened by {} on both sides to allow for clock error",
-                    time_text(History(), options.clock_error_ns)));
+        fmt::format("{}: every interval was widened by {} on both sides to allow for clock error",
+                    history.source, time_text(History(), options.clock_error_ns)));
   }
   history.origin_ns = origin_of(history);
   return {};

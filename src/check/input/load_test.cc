@@ -244,7 +244,8 @@ TEST(LoadLines, OverlapsOfOneClientAreSaidOnce) {
   const auto history =
       loaded(at(0, 10, "true") + at(5, 8, "true") + at(9, 20, "true") + at(20, 30, "true"));
   EXPECT_THAT(history.warnings,
-              ElementsAre("client 4: 2 operations began while another one of the same client was "
+              ElementsAre(history.source +
+                          ": client 4: 2 operations began while another one of the same client was "
                           "open (first on line 2)"));
   // After an unknown outcome a client may go on.
   EXPECT_THAT(loaded(at(0, 10, "null") + at(5, 8, "true")).warnings, IsEmpty());

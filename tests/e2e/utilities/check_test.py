@@ -113,6 +113,10 @@ class Answers(Check):
         self.assertEqual(len(done.stdout.splitlines()), 1)
         self.assertIn("warning", done.stderr)
         self.assertIn("client 0", done.stderr)
+        padded = self.check(self.write("padded.csv", "0,put,x,1,req, 1\n0,put,x,2,resp,\n"
+                                                     "0,get,x,3,req,\n0,get,x,4,resp,1\n"))
+        self.assertEqual((done.stderr.count("overlap.jsonl"), padded.stderr.count("padded.csv")),
+                         (1, 1))
 
     def test_stats(self):
         done = self.check("--stats", self.write("good.jsonl", GOOD))
