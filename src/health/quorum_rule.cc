@@ -29,9 +29,9 @@ std::vector<LevelDemand> demands_of(const Keyspace& keyspace, const std::vector<
       demands.push_back({std::max(met->w, met->r), share, met->sloppy, std::move(purpose)});
     }
   };
-  const auto add_level = [&](const Level& level, ByteView owner) {
+  const auto add_level = [&](const Level& level, ByteView owner, ByteView hint = "") {
     add(provided_leaderless(keyspace, level), share_of(level),
-        fmt::format("for {} level {}", owner, kvorum::to_string(level)));
+        fmt::format("for {} level {}{}", owner, kvorum::to_string(level), hint));
   };
   if (keyspace.level) {
     add_level(*keyspace.level, "its");
@@ -40,7 +40,7 @@ std::vector<LevelDemand> demands_of(const Keyspace& keyspace, const std::vector<
     add(met, Share::kCount, fmt::format("for w={} r={}", met->w, met->r));
   }
   for (const auto& policy : keyspace.prefixes.all()) {
-    add_level(policy.level, "a policy's");
+    add_level(policy.level, "a prefix policy's", " (KV.POLICY LIST shows its prefix)");
   }
   for (const auto& level : of_users) {
     add_level(level, "a user's");

@@ -69,7 +69,7 @@ class Overview(ConsoleTest):
         self.cluster.ask(1, "KV.POLICY", "SET", "fast", "secret:", "r=3")
         self.open(tab=None)
         self.expect("#verdict", "no more node failures: keyspace 'fast' needs 3 of 3 nodes for a "
-                    r"policy's level r=3\.$")
+                    r"prefix policy's level r=3 \(KV.POLICY LIST shows its prefix\)\.$")
         self.shoot("overview-policy")
 
     def test_isolated_nodes_are_not_reported_as_dead(self):

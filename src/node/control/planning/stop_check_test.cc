@@ -149,7 +149,7 @@ TEST_F(StopCheckTest, TheStrongestStoredLevelDecidesForALeaderlessKeyspace) {
   user_levels = {*parse_level("w=3")};
   EXPECT_THAT(ask("1"), HasSubstr("for a user's level w=3"));
   keyspace.prefixes.set("secret", *parse_level("all"));
-  EXPECT_THAT(ask("1"), HasSubstr("for a policy's level all"));
+  EXPECT_THAT(ask("1"), HasSubstr("for a prefix policy's level all (KV.POLICY LIST shows its"));
   question.ignores_unavoidable = true;
   EXPECT_EQ(ask("1"), "yes");
   view.fenced = ids("2");
