@@ -5,9 +5,12 @@
 #include <poll.h>
 #include <spdlog/spdlog.h>
 #include <sys/eventfd.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -26,10 +29,56 @@ constexpr std::size_t kInvalidCharacter = static_cast<std::size_t>(-1);
 // Readable after the log has overwritten the prompt. libedit's callback takes no context.
 int prompt_was_erased = -1;
 
+termios modes_without_prompt;
+std::atomic<bool> was_suspended = false;
+
+// Ctrl-Z. Some shells keep the modes that a stopped job has left.
+void suspend_without_prompt(int /*signal*/) {
+  const int interrupted_errno = errno;
+  if (ServerShell::has_terminal()) {
+    ::tcsetattr(STDIN_FILENO, TCSANOW, &modes_without_prompt);
+  }
+  struct sigaction stop{};
+  stop.sa_handler = SIG_DFL;
+  struct sigaction own{};
+  ::sigaction(SIGTSTP, &stop, &own);
+  ::raise(SIGTSTP);
+  ::sigaction(SIGTSTP, &own, nullptr);
+  was_suspended = true;
+  ::eventfd_write(prompt_was_erased, 1);
+  errno = interrupted_errno;
+}
+
+// False after a hangup, so that the next read ends the input.
+bool is_background_job() {
+  const pid_t foreground = ::tcgetpgrp(STDIN_FILENO);
+  return foreground > 0 && foreground != ::getpgrp();
+}
+
+// No signal announces that a running job has returned to the foreground.
+void resume_prompt(const termios& modes) {
+  QueuedLog::share_terminal(-1);
+  while (is_background_job()) {
+    std::this_thread::sleep_for(200ms);
+  }
+  ::tcsetattr(STDIN_FILENO, TCSANOW, &modes);
+  QueuedLog::share_terminal(prompt_was_erased);
+  ::eventfd_write(prompt_was_erased, 1);
+}
+
 void await_terminal_input() {
+  static const termios modes_of_prompt = [] {
+    termios modes{};
+    ::tcgetattr(STDIN_FILENO, &modes);
+    return modes;
+  }();
   while (true) {
     std::array<pollfd, 2> events{{{STDIN_FILENO, POLLIN, 0}, {prompt_was_erased, POLLIN, 0}}};
     ::poll(events.data(), events.size(), -1);
+    if (was_suspended.exchange(false) || is_background_job()) {
+      resume_prompt(modes_of_prompt);
+      continue;
+    }
     if (eventfd_t count = 0; ::eventfd_read(prompt_was_erased, &count) == 0) {
       fmt::print("{}", QueuedLog::kEraseLine);
       rl_forced_update_display();
@@ -60,7 +109,6 @@ int read_terminal_character(std::FILE* /*in*/) {
 }
 
 void run_server_shell(const CliOptions& options) {
-  prompt_was_erased = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   rl_catch_signals = 0;  // they are for the event loop
   rl_getc_function = read_terminal_character;
   CliSession session(options, stdout, stdout);
@@ -82,7 +130,12 @@ bool ServerShell::has_terminal() {
 }
 
 ServerShell::ServerShell(const client::Endpoint& server, Duration request_timeout) {
-  ::tcgetattr(STDIN_FILENO, &modes_);
+  ::tcgetattr(STDIN_FILENO, &modes_without_prompt);
+  prompt_was_erased = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  struct sigaction suspend{};
+  suspend.sa_handler = suspend_without_prompt;
+  suspend.sa_flags = SA_NODEFER | SA_RESTART;
+  ::sigaction(SIGTSTP, &suspend, nullptr);
   CliOptions options;
   options.endpoints = {server};
   options.wait_longer_than(request_timeout);
@@ -102,7 +155,7 @@ ServerShell::~ServerShell() {
   if (has_terminal()) {
     fmt::print("{}", QueuedLog::kEraseLine);
     std::fflush(stdout);
-    ::tcsetattr(STDIN_FILENO, TCSANOW, &modes_);
+    ::tcsetattr(STDIN_FILENO, TCSANOW, &modes_without_prompt);
   }
 }
 

@@ -1,8 +1,6 @@
 // The shell in a course server's own terminal. It is an ordinary client, on a thread of its own.
 #pragma once
 
-#include <termios.h>
-
 #include <string_view>
 
 #include "base/time.h"
@@ -23,9 +21,6 @@ class ServerShell {
   ~ServerShell();
   ServerShell(const ServerShell&) = delete;
   ServerShell& operator=(const ServerShell&) = delete;
-
- private:
-  termios modes_{};
 };
 
 }  // namespace kvorum::app

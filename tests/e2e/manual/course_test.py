@@ -2,13 +2,16 @@
 default ports, so they run in a network namespace."""
 # Test group: processes
 
+import contextlib
 import json
 import os
 import pathlib
 import re
+import signal
 import socket
 import sys
 import tempfile
+import termios
 import unittest
 import urllib.request
 
@@ -95,6 +98,33 @@ class Servers(unittest.TestCase):
         self.cli(1, "dump")
         shell.expect("dump      x = apple")
         self.assertNotIn("7001> ", shell.output())
+
+    def test_ctrl_z_returns_the_terminal_and_the_prompt_follows_the_job(self):
+        # Unlike bash, dash leaves the modes of a stopped job's terminal as they are.
+        jobs = f"{PROGRAM} server 1; bg; echo detached; read line; echo read $line; fg"
+        shell = Terminal(["dash", "-mc", jobs], self.dir, os.environ)
+        self.addCleanup(shell.close)
+
+        def echoes():
+            return termios.tcgetattr(shell.master)[3] & termios.ECHO
+        shell.expect("7001> ")
+        server = os.pidfd_open(os.tcgetpgrp(shell.master))
+        self.addCleanup(os.close, server)
+
+        @self.addCleanup
+        def kill():
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(server, signal.SIGKILL)
+        shell.press("exit")
+        shell.expect("exit")
+        shell.press("\x1a")
+        shell.expect("detached")
+        self.assertTrue(echoes())
+        shell.press("this\n")
+        shell.expect("(?s)read this.*7001> exit")
+        self.assertFalse(echoes())
+        shell.press("\n")
+        self.assertEqual(shell.process.wait(60), 0)
 
     def test_the_log_has_each_request_and_continues_after_a_restart(self):
         first, _ = (self.start(server, "linearizability") for server in (1, 2))
