@@ -61,6 +61,7 @@ Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
   } else if (options.targets.empty()) {
     options.targets = std::move(configured);
   }
+  use_local_server_password(options.targets);
   return {};
 }
 

@@ -156,6 +156,7 @@ int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
     return complain(kBadInput, fmt::format("{} and a command exclude each other",
                                            flags.random ? "--random" : "--file"));
   }
+  use_local_server_password({options.endpoints.front()});
   options.discovers_members = command.empty();
   options.json = flags.json;
   options.rules = flags.rules.empty() ? Rules::kPlain : Rules::k2015;

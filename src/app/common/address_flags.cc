@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <tuple>
 #include <vector>
 
 #include "app/common/config/config.h"
@@ -109,10 +110,22 @@ Result<void> apply_url(ClusterAddress& address) {
   return {};
 }
 
+void use_local_server_password(const std::vector<client::Endpoint>& nodes) {
+  const Environment environment(process_variables());
+  const auto is_local = [](const client::Endpoint& node) { return port_is_free(node.host, 0); };
+  if (!environment.password("requirepass").value_or("").empty() &&
+      std::ranges::all_of(nodes, is_local)) {
+    std::ignore = use_server_password(environment);
+  }
+}
+
 Result<void> resolve_address(ClusterAddress& address) {
   return trust_cluster(address.config_path())
       .and_then([&] { return apply_url(address); })
-      .transform([&] { select_node(address); });
+      .transform([&] {
+        select_node(address);
+        use_local_server_password({address.endpoint});
+      });
 }
 
 std::vector<client::Endpoint> candidate_endpoints(const ClusterAddress& address) {

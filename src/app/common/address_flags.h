@@ -47,6 +47,9 @@ Result<void> apply_url(ClusterAddress& address);
 // Without a host, selects a node of the configuration that accepts connections, and prefers those
 // on this machine. -p limits the choice to nodes with that port.
 void select_node(ClusterAddress& address);
+// Logs in with KVORUM_REQUIREPASS if there is no other login, and if these nodes are on this
+// machine. Another machine's server must not learn the password. An unreadable file is ignored.
+void use_local_server_password(const std::vector<client::Endpoint>& nodes);
 
 // Lets these options take "[::1]" for "::1", and refuse a port.
 void accept_bracketed_hosts(CLI::App* verb, std::initializer_list<const char*> options);

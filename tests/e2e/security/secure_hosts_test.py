@@ -112,6 +112,12 @@ class Installations(SecureTest):
         for host in hosts:
             host.start(*self.arguments(line, host),
                        env=environment(requirepass="PASSWORD", **self.PORTS))
+        self.wait_ready(*hosts)
+        # A tool in that environment sends the password only to its own machine.
+        for host, reply in ((hosts[0], "PONG"), (hosts[1], "NOAUTH")):
+            done = hosts[0].run("cli", "-h", host.address, "PING",
+                                env=environment(requirepass="PASSWORD"))
+            self.assertIn(reply, done.stdout + done.stderr)
         self.expect_secure(hosts, stranger)
 
     def test_the_configuration_file(self):

@@ -1,7 +1,6 @@
 #include "app/common/config/trust.h"
 
 #include <filesystem>
-#include <tuple>
 
 #include "app/common/files.h"
 #include "client/login.h"
@@ -28,14 +27,6 @@ Result<void> trust_tls_variables(const Environment& environment) {
   }
   trust_files(*certificate, *key, *ca);
   return {};
-}
-
-Result<void> use_server_password(const Environment& environment) {
-  return environment.password("requirepass").transform([](const std::string& password) {
-    if (!password.empty() && !is_hashed_password(password)) {
-      client::default_to_password(password);
-    }
-  });
 }
 
 }  // namespace
@@ -70,7 +61,6 @@ void trust_nodes(const ClusterConfig& config) {
 }
 
 Result<void> trust_environment(const Environment& environment) {
-  std::ignore = use_server_password(environment);  // a client may be unable to read its file
   if (const auto path = environment.find("config")) {
     // A client may be unable to read it.
     if (const auto config = load_config(*path, environment, false)) {
@@ -88,6 +78,14 @@ Result<void> trust_cluster(const std::string& config_path) {
     return fail(ErrorCode::kConfig, "{}", config.error().detail);
   }
   return trust_environment(Environment(process_variables()));
+}
+
+Result<void> use_server_password(const Environment& environment) {
+  return environment.password("requirepass").transform([](const std::string& password) {
+    if (!password.empty() && !is_hashed_password(password)) {
+      client::default_to_password(password);
+    }
+  });
 }
 
 Result<void> use_server_credentials(const Environment& environment,

@@ -24,12 +24,13 @@ std::string ca_file_for_clients(const ClusterConfig& config);
 // The nodes' own files, if they have any.
 void trust_nodes(const ClusterConfig& config);
 // The files of a server with this environment: its TLS variables, or those of KVORUM_CONFIG.
-// KVORUM_REQUIREPASS also becomes the password, if the environment has no other login.
 Result<void> trust_environment(const Environment& environment);
 // The files of this configuration. Without a path: of the default local cluster, or of a server
 // with this process's environment.
 Result<void> trust_cluster(const std::string& config_path);
 
+// Makes this process's connections use KVORUM_REQUIREPASS, if the environment has no other login.
+Result<void> use_server_password(const Environment& environment);
 // Makes a server's connections to its peers use KVORUM_REQUIREPASS, if the environment has no other
 // login, and its TLS variables, if it has no configuration file for trust_nodes().
 Result<void> use_server_credentials(const Environment& environment, const std::string& config_path);
