@@ -40,6 +40,13 @@ std::uint32_t highest_logged_client(const std::string& path) {
   return highest;
 }
 
+bool may_change_keys(const auto& spec) {
+  return (spec.has(cmd::kWrite) && spec.handler == node::Handler::kData) ||
+         (spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly));
+}
+
+std::int64_t logged_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
+
 }  // namespace
 
 // Passes a connection's replies on, and notes the value of the current one.
@@ -153,11 +160,12 @@ std::unique_ptr<node::RequestTrace> RequestLog::on_request(const node::Session& 
     if (session.transaction.is_open() || !call.wrappers() || call.wrappers()->if_version) {
       record.reset();
     }
-  } else if (!is_probe && command.spec != nullptr && command.spec->has(cmd::kWrite) &&
-             command.spec->handler == node::Handler::kData &&
+  } else if (!is_probe && command.spec != nullptr && may_change_keys(*command.spec) &&
              !std::exchange(has_warned_of_writes_, true)) {
-    spdlog::warn("{} has no row for {}, so its history may lack writes", path_,
-                 upper(command.spec->name));
+    const auto name = upper(command.spec->name);
+    spdlog::warn("{} has no row for {}, so its history cannot be checked", path_, name);
+    append_row(fmt::format("{},{},{},{},{},req,", session_, ++last_client_, kUnrecordedWrite, name,
+                           logged_time_ms()));
   }
   auto& replies = writers_[session.id];
   if (replies == nullptr) {
@@ -181,8 +189,11 @@ std::uint32_t RequestLog::take_client_number(node::ConnId conn) {
 }
 
 void RequestLog::append(const HistoryRecord& record, bool is_response) {
-  const auto now_ms = std::chrono::system_clock::now().time_since_epoch() / 1ms;
-  if (file_ && !(file_ << csv_row(session_, record, now_ms, is_response) + '\n' << std::flush)) {
+  append_row(csv_row(session_, record, logged_time_ms(), is_response));
+}
+
+void RequestLog::append_row(const std::string& row) {
+  if (file_ && !(file_ << row + '\n' << std::flush)) {
     spdlog::warn("{}: {}; the log of requests ends here", path_, std::strerror(errno));
   }
 }

@@ -43,6 +43,7 @@ class RequestLog {
 
   std::uint32_t take_client_number(node::ConnId conn);
   void append(const HistoryRecord& record, bool is_response);
+  void append_row(const std::string& row);
 
   std::string path_;
   std::string session_;

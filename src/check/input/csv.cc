@@ -12,6 +12,7 @@
 #include "base/parse.h"
 #include "base/percent.h"
 #include "check/input/parts.h"
+#include "model/history_csv.h"
 
 namespace kvorum::check {
 namespace {
@@ -385,6 +386,11 @@ class CsvReader {
   }
 
   Result<void> request(const Row& row, const std::string& client) {
+    if (row.cells[kOpCell] == kUnrecordedWrite) {
+      return source_.error(row.line,
+                           "the log lacks the effect of {}, so reads cannot be checked against it",
+                           row.cells[kKeyCell]);
+    }
     const auto op = parse_history_op(row.cells[kOpCell]);
     if (!op || is_queue_op(*op)) {
       return source_.error(row.line, "unknown operation '{}'", row.cells[kOpCell]);

@@ -127,17 +127,16 @@ class Servers(unittest.TestCase):
         self.assertEqual(shell.process.wait(60), 0)
 
     def test_the_log_has_each_request_and_continues_after_a_restart(self):
-        first, _ = (self.start(server, "linearizability") for server in (1, 2))
+        first, second = (self.start(server, "linearizability") for server in (1, 2))
         run("ready", "-p", 7001, "--wait", "60s")
         with Connection(7001) as connection:
             for command in ("GET a", "SET a 1,2", "SET a 3 NX", "SET b 4 XX", "INCRBY n 5",
-                            "PING", "DEL n", "HSET h f v"):
+                            "PING", "DEL n"):
                 connection.ask(*command.split())
-            self.assertRaises(RespError, connection.ask, "GET", "h")
+            self.assertRaises(RespError, connection.ask, "INCR", "a")
             connection.ask("GET", "a")
         urllib.request.urlopen(urllib.request.Request(
             "http://127.0.0.1:9001/put", b'{"key":"a","value":"5"}', method="PUT")).close()
-        first.expect("output_log1.txt has no row for HSET")
         self.assertEqual(first.interrupt(), 0)
         self.start(1)
         run("ready", "-p", 7001, "--wait", "60s")
@@ -146,7 +145,7 @@ class Servers(unittest.TestCase):
             "1,get,a,req,", "1,get,a,resp,", "1,put,a,req,1%2C2", "1,put,a,resp,1%2C2",
             "1,cas,a,req,3,", "1,cas,a,resp,,", "1,put,b,req,4",
             "2,incr,n,req,5", "2,incr,n,resp,5", "2,delete,n,req,", "2,delete,n,resp,",
-            "2,get,h,req,", "3,get,a,req,", "3,get,a,resp,1%2C2",
+            "2,incr,a,req,1", "3,get,a,req,", "3,get,a,resp,1%2C2",
             "4,put,a,req,5", "4,put,a,resp,5", "5,put,a,req,6", "5,put,a,resp,6"])
         with socket.create_connection(("127.0.0.1", 7002)) as pipeline:
             pipeline.sendall(b"GET a\r\nGET a\r\nPING\r\nSET a 7\r\nGET a\r\n" * 20)
@@ -154,6 +153,12 @@ class Servers(unittest.TestCase):
         done = run("check", "--model", "linearizable", "output_log1.txt", cwd=self.dir)
         self.assertIn("the 2 logs of this run", done.stderr)
         self.assertNotIn("warning", done.stderr)
+        self.cli(2, "SET", "a", 8, "EX", 100)
+        second.expect("output_log2.txt has no row for SET")
+        self.cli(1, "get", "a")
+        done = run("check", "output_log1.txt", cwd=self.dir, check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("output_log2.txt:161: the log lacks the effect of SET", done.stderr)
 
     def test_w_and_r_decide_the_number_of_servers_which_a_restart_keeps(self):
         servers = [self.start(server, "eventual", 4, 1) for server in (1, 2, 3, 4)]
