@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <initializer_list>
 #include <utility>
 #include <vector>
@@ -86,11 +87,6 @@ void SentinelEvents::announce_changes() {
   if (previous == current) {
     return announce_switches();
   }
-  if (announced_[previous].down) {
-    publish("+odown", instance(previous));
-  }
-  publish("+new-epoch", [this](const ClientView&) { return std::to_string(primary_.epoch()); });
-  publish("+failover-end", instance(previous));
   announced_primary_ = current;
   begin_switch(runtime_.options().sentinel_name, previous);
 }
@@ -107,6 +103,11 @@ void SentinelEvents::announce_others() {
 }
 
 void SentinelEvents::begin_switch(const Bytes& name, NodeId from) {
+  if (announced_[from].down) {
+    publish("+odown", instance(from, name, from));
+  }
+  publish("+new-epoch", [this](const ClientView&) { return std::to_string(primary_.epoch()); });
+  publish("+failover-end", instance(from, name, from));
   pending_switches_.try_emplace(name, Switch{from, {}}).first->second.at = runtime_.now().mono;
   // node-redis reacts to this event, and not to +switch-master.
   auto replicas = primary_.replicas(name);
@@ -137,21 +138,34 @@ void SentinelEvents::announce_switches() {
   std::erase_if(pending_switches_, is_due);
 }
 
+// Clients such as Lettuce ignore the events of other master names, so each name gets its own.
 void SentinelEvents::announce_node(NodeId node) {
   const auto& options = runtime_.options();
   auto& announced = announced_[node];
   const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
   if (std::exchange(announced.down, down) != down) {
-    publish(down ? "+sdown" : "-sdown", instance(node));
+    const ByteView channel = down ? "+sdown" : "-sdown";
+    publish(channel, instance(node));
+    for (const auto& [name, primary] : announced_others_) {
+      if (primary_.has_name(name) && (node == primary || node == primary_.node(name) ||
+                                      std::ranges::contains(primary_.replicas(name), node))) {
+        publish(channel, instance(node, name, primary));
+      }
+    }
   }
   const auto address = ClientView(membership_, monitor_, {}).address(node);
-  if (std::exchange(announced.address, address) != address && address.sentinel_port != 0 &&
-      node != options.self) {
-    publish("+sentinel", [&](const ClientView& view) {
-      return fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
-                         view.address(node).host, address.sentinel_port, options.sentinel_name,
-                         event_address(view, announced_primary_));
-    });
+  if (std::exchange(announced.address, address) == address || address.sentinel_port == 0 ||
+      node == options.self) {
+    return;
+  }
+  for (const auto name : primary_.names()) {
+    if (const auto primary = primary_.node(name)) {
+      publish("+sentinel", [&](const ClientView& view) {
+        return fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
+                           view.address(node).host, address.sentinel_port, name,
+                           event_address(view, primary));
+      });
+    }
   }
 }
 

@@ -196,6 +196,27 @@ TEST_F(ZoneTest, NamesReturnOnceTheirZoneHasBeenReadyWithoutABreak) {
   EXPECT_EQ(primary.node("m.eu"), NodeId(2));
 }
 
+TEST_F(ZoneTest, EachNameThatListsANodeGetsItsEvents) {
+  primary.set_names({{"m.eu", {.zone = {NodeId(2), NodeId(3)}, .preferred = {{NodeId(2)}}}},
+                     {"m.us", {.zone = {NodeId(1)}, .preferred = {{NodeId(1)}}}}});
+  primary.on_lookup(std::nullopt);
+  run(1s);
+  send({"PSUBSCRIBE", "*"});
+  peers.erase(3);
+  run(2s);
+  peers[3] = NodeHealth::kReady;
+  run(1s);
+  lose_eu();
+  for (const auto* event :
+       {R"("+sdown" "slave h3:7001 h3 7001 @ m h2 7001")",
+        R"("+sdown" "slave h3:7001 h3 7001 @ m.eu h2 7001")",
+        R"("-sdown" "slave h3:7001 h3 7001 @ m.eu h2 7001")", R"("+sdown" "master m.eu h2 7001")",
+        R"("+odown" "master m.eu h2 7001")", R"("+failover-end" "master m.eu h2 7001")"}) {
+    EXPECT_THAT(received(), Contains(HasSubstr(event)).Times(1));
+  }
+  EXPECT_THAT(received(), testing::Not(Contains(HasSubstr("m.us"))));
+}
+
 TEST_F(ZoneTest, AManualFailoverLastsForTheSameTime) {
   run(40s);
   ASSERT_TRUE(primary.fail_over("m"));
