@@ -37,6 +37,11 @@ Result<Bytes> normalize_setting(const Settings::Definition& setting, ByteView te
 Result<ConfigCommand::Changes> ConfigCommand::parse(Args pairs) const {
   Changes changes;
   for (std::size_t i = 0; i < pairs.size(); i += 2) {
+    if (same_word(pairs[i], "REQUIREPASS")) {
+      return fail(ErrorCode::kGeneric,
+                  "CONFIG SET cannot change requirepass. To change the password on all nodes, use "
+                  "ACL SETUSER default resetpass >PASSWORD");
+    }
     const auto* setting = settings_.find(pairs[i]);
     if (setting == nullptr) {
       return fail(ErrorCode::kGeneric,

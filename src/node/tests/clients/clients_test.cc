@@ -77,6 +77,8 @@ TEST(ConfigSet, ChangesAllOrNothing) {
             "immutable config");
   EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len 6 slowlog-log-slower-than -2"),
               HasSubstr("argument must be between -1 and"));
+  EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len 6 requirepass secret"),
+              HasSubstr("use ACL SETUSER default resetpass >PASSWORD"));
   EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len x"), HasSubstr("couldn't be parsed"));
   EXPECT_EQ(client.ask("CONFIG GET slowlog*"),
             "[\"slowlog-log-slower-than\" \"-1\" \"slowlog-max-len\" \"5\"]");
