@@ -21,9 +21,9 @@ class AdminExchange final : public StatusExchange {
       case Kind::kStatus:
         return std::vector<Words>{{"KV.STATUS"}};
       case Kind::kMetrics:
-        return std::vector<Words>{
-            {"INFO", "default", "levels", "limits", "staleness", "topology", "health"},
-            {"KV.STATUS"}};
+        return std::vector<Words>{{"INFO", "default", "commandstats", "levels", "limits",
+                                   "staleness", "topology", "health"},
+                                  {"KV.STATUS"}};
       case Kind::kReady:
       case Kind::kReadyReads:
       case Kind::kReadyWrites:

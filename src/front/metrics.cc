@@ -64,6 +64,12 @@ constexpr Source kInfo[] = {
      MetricType::Gauge},
     {"evicted_keys", "kvorum_evicted_keys_total", "Keys evicted for maxmemory",
      MetricType::Counter},
+    {"expired_keys", "kvorum_expired_keys_total", "Keys of ordered keyspaces that have expired",
+     MetricType::Counter},
+    {"keyspace_hits", "kvorum_keyspace_hits_total", "Reads of a key that exists",
+     MetricType::Counter},
+    {"keyspace_misses", "kvorum_keyspace_misses_total", "Reads of a key that does not exist",
+     MetricType::Counter},
     {"mem_clients_normal", "kvorum_client_memory_bytes", "Memory held for clients",
      MetricType::Gauge},
     {"maxmemory_clients", "kvorum_client_memory_limit_bytes",
@@ -160,6 +166,17 @@ constexpr Source kLevelMetrics[] = {
      MetricType::Counter, 1e-6},
     {"refusals", "kvorum_level_refusals_total",
      "Data commands that failed because their level could not be provided", MetricType::Counter},
+};
+
+// The label is a name from the command table, so clients cannot add series.
+constexpr Source kCommandMetrics[] = {
+    {"calls", "kvorum_command_calls_total", "Calls, by command", MetricType::Counter},
+    {"usec", "kvorum_command_seconds_total", "Time from the arrival of calls to their replies",
+     MetricType::Counter, 1e-6},
+    {"rejected_calls", "kvorum_command_rejected_calls_total", "Calls refused before they ran",
+     MetricType::Counter},
+    {"failed_calls", "kvorum_command_failed_calls_total", "Calls that ran and returned an error",
+     MetricType::Counter},
 };
 
 constexpr Source kKeyspaceMetrics[] = {
@@ -458,7 +475,9 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
     cpu += number(section.fields, "used_cpu_sys").value_or(0) +
            number(section.fields, "used_cpu_user").value_or(0);
     for (const auto& record : section.records) {
-      if (record.kind == status::kStalenessRecord) {
+      if (section.title == "Commandstats") {
+        families.add_all(kCommandMetrics, record.fields, {{"command", record.id}});
+      } else if (record.kind == status::kStalenessRecord) {
         add_staleness(record.fields, families);
       } else if (record.kind == status::kPlacementRecord) {
         add_placement(record.fields, families);

@@ -115,11 +115,22 @@ class Page(ClusterTest):
 
     def test_metrics(self):
         leader = self.cluster.leader()  # who alone knows how far the others are
+        self.cluster.ask(leader, "CONFIG", "RESETSTAT")  # starting the cluster has read a key
         self.cluster.ask(leader, "KV.KEYSPACE", "CREATE", "cache", "maxmemory=1mb")
         self.cluster.ask(leader, "SET", "k", "v")
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")
-        names = set(re.findall(r"^# TYPE (\w+)", self.http(leader, "/metrics")[1], re.M))
+        with self.assertRaises(RespError):
+            self.cluster.ask(leader, "UNHEARD")
+        self.cluster.ask(leader, "MGET", "k", "k", "missing")
+        text = self.http(leader, "/metrics")[1]
+        for line in ("keyspace_hits_total 2", "keyspace_misses_total 1", "expired_keys_total 0",
+                     'command_calls_total{command="mget"} 1',
+                     'command_rejected_calls_total{command="get"} 1',
+                     'command_failed_calls_total{command="mget"} 0'):
+            self.assertIn(f"\nkvorum_{line}\n", text)
+        self.assertNotIn("unheard", text.lower())
+        names = set(re.findall(r"^# TYPE (\w+)", text, re.M))
         self.assertEqual(names, documented_metrics() - placement_metrics()
                          - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
 
