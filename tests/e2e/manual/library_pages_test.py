@@ -1,14 +1,19 @@
-"""The examples of the manual's pages for libraries, on a cluster that requires a login."""
+"""The examples of the manual's pages for libraries, on a cluster that requires a login, and the
+jobs of all users that the manual defines."""
 # Test group: processes
 
+import base64
 import os
 import pathlib
+import re
+import shlex
 import tempfile
 import unittest
+import urllib.request
 from unittest import mock
 
-from harness import free_base_port, node_clients
-from page_runner import PageRunner
+from harness import ClusterTest, RespError, free_base_port, node_clients
+from page_runner import ROOT, PageRunner
 from sentinel_harness import NODES
 from survival_harness import NEWER_PYTHON, ReachableCluster, start_haproxy
 
@@ -46,6 +51,84 @@ class LibraryPages(unittest.TestCase):
 
     def test_caches_and_sessions(self):
         self.follow("caches", 8)
+
+
+def documented_users():
+    """The rules with which a page first names a user, by page and name."""
+    users = {}
+    for path in (pathlib.Path(ROOT, "README.md"), *pathlib.Path(ROOT, "docs").rglob("*.md")):
+        text = path.read_text(encoding="utf-8")
+        for name, rules in re.findall(r"(?i)ACL SETUSER +([\w.-]+) +([^`#\n]+)", text):
+            if name not in ("default", "name"):  # the built-in user, and a placeholder
+                users.setdefault((path.stem, name), shlex.split(rules))
+    return users
+
+
+class DocumentedUsers(ClusterTest):
+    nodes = 1
+    extra = ("--databases", "16")
+
+    def login(self, name):
+        client = self.enterContext(self.cluster.connect(1))
+        client.ask("AUTH", name, "test")
+        return client
+
+    def http_get(self, name, path):
+        login = base64.b64encode(f"{name}:test".encode()).decode()
+        request = urllib.request.Request(f"http://127.0.0.1:{self.cluster.port(1) + 2000}{path}",
+                                         headers={"Authorization": f"Basic {login}"})
+        with urllib.request.urlopen(request, timeout=15) as response:
+            return response.read().decode()
+
+    def application(self, name, *databases):
+        """What any library may do with its data, also through Sentinel."""
+        client = self.login(name)
+        self.assertEqual(client.ask("ROLE")[0], "master")
+        self.assertIn("role:master", client.ask("INFO"))
+        key = f"{name}:key"
+        for database in databases:
+            client.ask("SELECT", database)
+            self.assertEqual(client.ask("SET", key, "v", "EX", 600), "OK")
+            self.assertEqual(client.ask("EVAL", "return redis.call('GET', KEYS[1])", 1, key), "v")
+        self.assertRaisesRegex(RespError, "NOPERM", client.ask, "FLUSHALL")
+
+    def library(self, name):
+        self.assertTrue(hasattr(LibraryPages, f"test_{name}"), "no test runs its library")
+
+    def read_over_http(self, name):
+        self.cluster.ask(1, "SET", "greeting", "hi")
+        self.assertIn("hi", self.http_get(name, "/v1/kv/greeting"))
+
+    def scrape(self, name):
+        self.assertRegex(self.http_get(name, "/metrics"), r"kvorum_data_available\S* 1\n")
+
+    def read_sequentially(self, name, *further_rules):
+        self.cluster.ask(1, "ACL", "SETUSER", name, *further_rules)
+        receipt = self.login(name).ask("KV.RECEIPT", "GET", "k")
+        self.assertRegex(str(receipt), r"'asked', 'sequential'.*'source', 'user'")
+
+    def test_each_can_do_its_job(self):
+        jobs = {
+            ("bullmq", "bullmq"): (self.library,),
+            ("celery", "celery"): (self.library,),
+            ("sidekiq", "sidekiq"): (self.application, 9),  # Debian's Sidekiq sends no ROLE
+            ("caches", "web"): (self.application, 10, 11),
+            ("scaling", "cache"): (self.application, 3),
+            ("security", "shop"): (self.application, 2),
+            ("sharing", "cache"): (self.application, 4),
+            ("sharing", "queue"): (self.application, 5),
+            ("sharing", "sessions"): (self.application, 6),
+            ("http", "viewer"): (self.read_over_http,),
+            ("monitoring", "prometheus"): (self.scrape,),
+            ("regions", "nearby"): (self.read_sequentially,),
+            ("policies", "reports"): (self.read_sequentially, "on", "~*", "+get"),
+        }
+        users = documented_users()
+        self.assertEqual(set(users), set(jobs), "each user of the manual needs a job here")
+        for (page, name), (job, *arguments) in jobs.items():
+            with self.subTest(page=page, user=name):
+                self.cluster.ask(1, "ACL", "SETUSER", name, "reset", *users[page, name], ">test")
+                job(name, *arguments)
 
 
 if __name__ == "__main__":
