@@ -22,11 +22,14 @@ class Lock:
         """Waits for the lock, and returns its fencing token."""
         # A new owner each time, so that a delayed release cannot end a later hold.
         self.owner, self.token = f"{self.contender}/{uuid.uuid4().hex}", 0
+        stream = f"{self.key}:{self.owner}"
         while not self.token:
             self.token, wait_ms = self._run("acquire")
             if not self.token and (reply := self.client.xread(
-                    {f"{self.key}:{self.owner}": "0-1"}, block=min(wait_ms + 1, MAX_BLOCK_MS))):
-                self.token = int(reply[0][1][0][1]["token"])
+                    {stream: "0-1"}, block=min(wait_ms + 1, MAX_BLOCK_MS))):
+                # With protocol=3, the reply is a dict.
+                entries = reply[stream][0] if isinstance(reply, dict) else reply[0][1]
+                self.token = int(entries[0][1]["token"])
         return self.token
 
     def renew(self) -> bool:

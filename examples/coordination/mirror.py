@@ -36,7 +36,10 @@ def mirror(client: Any, feed: str, prefix: str) -> Iterator[dict[str, str]]:
             position, copy = load(client, feed, prefix)
             yield copy
             continue
-        for position, entry in reply[0][1] if reply else []:
+        if not reply:
+            continue
+        # With protocol=3, the reply is a dict.
+        for position, entry in reply[feed][0] if isinstance(reply, dict) else reply[0][1]:
             key = entry["key"]
             if entry["event"] == "end":
                 return

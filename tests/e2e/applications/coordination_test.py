@@ -16,6 +16,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import ROOT, ClusterTest, node_clients, wait_for
+from survival_harness import NEWER_PYTHON
 
 import redis  # harness has added its directory
 
@@ -29,6 +30,14 @@ import json, sys, redis, mirror
 client = redis.Redis(port=int(sys.argv[1]), decode_responses=True)
 for copy in mirror.mirror(client, "changes", "c:"):
     print(json.dumps(copy), flush=True)
+"""
+PYTHON_RESP3 = """
+import json, sys, redis, lock, mirror
+client = redis.Redis(port=int(sys.argv[1]), decode_responses=True, protocol=3)
+copies = mirror.mirror(client, "changes", "c:")
+next(copies)
+client.set("c:token", lock.Lock(client, "job", 600000).acquire())
+print(json.dumps(next(copies)), flush=True)
 """
 NODE_MIRROR = """
 import Redis from "ioredis";
@@ -84,6 +93,18 @@ class Mirrors(RecipeTest):
             expected = {key: client.get(key) for key in client.keys("c:*")}
             for copy in copies:
                 wait_for(lambda c=copy, e=expected: c() == e, f"the copy after {command[:2]}")
+
+    @unittest.skipUnless(os.path.exists(NEWER_PYTHON), "needs a redis-py with RESP3")
+    def test_the_python_mirror_and_lock_work_with_protocol_3(self):
+        client = self.client(1)
+        client.execute_command("KV.FEED", "CREATE", "changes", "VALUES")
+        holder = Lock(client, "job", 600000)
+        holder.acquire()
+        copy = self.start(NEWER_PYTHON, "-Bc", PYTHON_RESP3, self.cluster.port(1))
+        wait_for(lambda: client.info("clients")["blocked_clients"] == 1, "a waiter")
+        holder.release()
+        self.assertEqual(wait_for(copy, "the copy"),
+                         {"c:token": client.hget("lock:{job}", "token")})
 
     def test_a_missing_or_dropped_feed_is_an_error(self):
         for actions in ((), ("CREATE", "DROP")):
