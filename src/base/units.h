@@ -38,8 +38,7 @@ Result<Duration> parse_duration(ByteView text, const DurationRules& rules = {});
 // Parses "4096", "512mb" or "1.5GiB" as a number of bytes. Errors are as above.
 Result<std::uint64_t> parse_size(ByteView text, const SizeRules& rules = {});
 
-// A whole number of s, ms, us or ns, whichever is the largest that fits. Earlier releases know no
-// larger units, and no fractions.
+// A whole number of s, ms, us or ns, whichever is the largest that fits.
 std::string format_duration(Duration duration);
 
 }  // namespace kvorum

@@ -46,7 +46,7 @@ struct FaultCommand {
   std::uint32_t kbit = 0;  // kBandwidth: thousands of bits per second
   std::optional<std::uint64_t> seed;
   Duration lasts{};  // 0: until healed
-  // The arguments for other nodes, with durations in a spelling that every release accepts.
+  // The arguments for other nodes, with durations in one spelling.
   Bytes text;
 
   // Whether it is about the link between two nodes, or, of the same one, about that node.

@@ -19,7 +19,6 @@ class MergeExtremes {
   std::vector<Caller::Args> transaction(Prng& random, Instant now);
   // Takes the reply of EXEC for that transaction.
   std::optional<Violation> check(const wire::Reply& reply);
-  // The next check expects nothing of earlier transactions.
 
  private:
   std::int64_t sent_score_ = 0;
