@@ -32,8 +32,6 @@ bool is_expected(ByteView error) {
          is_script_timeout(error);
 }
 
-enum class Purpose : std::uint8_t { kLoad, kOpen, kToken, kResume };
-
 void draw_commands(Options& options) {
   const auto seed = options.seed;
   options.lease_percent = Draw(chance_of(seed, "leases")).maybe(30, {50, 100});
@@ -53,6 +51,8 @@ void exclude_ordered(Options& options) {
 }
 
 }  // namespace
+
+enum class Purpose : std::uint8_t { kLoad, kOpen, kToken, kResume };
 
 struct Waiting {
   Open open;
