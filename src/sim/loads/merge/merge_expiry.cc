@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <vector>
 
 namespace kvorum::sim {
@@ -34,7 +35,8 @@ class ExpiryChecker {
     const auto persists = [](const MergeWrite&, const ShownExpiry& state) {
       return state.has_elements && !state.deadline;
     };
-    if (!shown->deadline && observation.shown[index] && !may_have(observation, index, persists)) {
+    if (!shown->deadline && observation.shown[index] && !may_have(observation, index, persists) &&
+        !has_lost_borrowed_deadline(observation, index)) {
       return "a write keeps the expiry time that it saw";
     }
     const auto replaces = [&](const MergeWrite& other, const ShownExpiry& state) {
@@ -58,6 +60,22 @@ class ExpiryChecker {
       }
     }
     return false;
+  }
+
+  // An element without a deadline that no renewal has seen borrows that of another lifetime, until
+  // a removal of the collection ends that one (docs/internals/merging.md).
+  bool has_lost_borrowed_deadline(const Observation& observation, std::size_t index) const {
+    const auto has_borrowed = [&](std::size_t i) {
+      const auto renews_it = [&](const MergeWrite& other) {
+        return other.action == MergeWrite::Action::kRenewal && other.ended == Ended::kOk &&
+               other.seen.covers(key_.writes[i].dot) && observation.context.covers(other.dot);
+      };
+      return observation.shown[i] && !(left_by_[i] && left_by_[i]->deadline) &&
+             std::ranges::none_of(key_.writes, renews_it);
+    };
+    const auto removes = [](const auto&, const ShownExpiry& state) { return !state.has_elements; };
+    return std::ranges::any_of(std::views::iota(0uz, key_.writes.size()), has_borrowed) &&
+           may_have(observation, index, removes);
   }
 
   // Whether the observation may reflect such a write, which the one at `index` has not seen.
