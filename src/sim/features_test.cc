@@ -178,7 +178,8 @@ TEST(FeaturesTest, AnUpgradeStartsFromTheLastReleaseAndIsRolledBackOnce) {
 }
 
 TEST(FeaturesTest, TenantsReachTheirLimitsAcrossAnUpgrade) {
-  auto counts = run_seeds(1, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000");
+  auto counts = run_seeds(10, "tenants=1 key_limit_kb=64 upgrade_ms=1500 faults_end_ms=6000",
+                          "tenant evictions seen");
   for (const auto* name : {"limits altered", "tenant evictions seen", "refused at the key limit",
                            "key evictions checked", "full queues checked"}) {
     EXPECT_GT(counts[name], 0U) << name;
