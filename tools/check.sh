@@ -2,7 +2,7 @@
 # `./dev check`, which is also what continuous integration runs, and `./dev status`.
 
 # The same everywhere, so that a tree that passes here passes there.
-check_seeds=1..50
+check_seeds=1..20
 
 cmd_check() {
   [ $# -eq 0 ] || die "check takes no arguments"

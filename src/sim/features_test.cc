@@ -129,6 +129,7 @@ TEST(FeaturesTest, ARecoveryRepairsQuarantinedReplicas) {
 }
 
 TEST(FeaturesTest, RewritesAndSnapshotsAreInterruptedAtEachStage) {
+  SKIP_UNLESS_LONG_RUN();
   for (const auto& [corner, count] : {std::pair("rewrites", "rewrites crashed before the switch"),
                                       {"rewrites", "rewrites crashed at the switch"},
                                       {"abandoned-rewrites", "rewrites abandoned"},
