@@ -254,7 +254,9 @@ class Levels(Run):
             result, rows = compare("cart", levels)
             self.assertEqual(rows, [("session", False, "broken"), ("session+tokens", True, "kept"),
                                     ("quorum", False, "kept")])
-            self.assertEqual((result["weakest"], result["notes"]), (["quorum"], []))
+            self.assertEqual(result["weakest"], ["quorum"])
+            self.assertEqual([note.split(":")[0] for note in result["notes"]],
+                             ["Losses to conflicts are lower bounds"])
         result, rows = compare("lock", "sequential")
         self.assertEqual([row[:2] for row in rows],
                          [("sequential", False), ("sequential+tokens", True)])
