@@ -10,10 +10,8 @@ set(KVORUM_BUILD_JOBS 1 CACHE STRING "the compilers that run at once; ./dev sets
 # The package keeps large ones, so that its speed does not depend on the machine that builds it.
 if(KVORUM_BUILD_JOBS LESS 8 OR KVORUM_PROFILE)
   set(max_batch_bytes 1000000)  # for which GCC takes about 3 GB
-elseif(KVORUM_BUILD_JOBS LESS 16)
-  set(max_batch_bytes 370000)
 else()
-  set(max_batch_bytes 200000)
+  set(max_batch_bytes 370000)
 endif()
 
 function(kvorum_set_batch target batch)
@@ -57,6 +55,9 @@ endfunction()
 
 # Divides the files evenly into batches of about max_batch_bytes at most. A directory stays whole.
 function(kvorum_sized_batches target name)
+  if(target MATCHES "_(test|sim|check)$")  # not part of `./dev up`
+    set(max_batch_bytes 1000000)
+  endif()
   set(total 1)
   foreach(file ${ARGN})
     cmake_path(GET file PARENT_PATH directory)

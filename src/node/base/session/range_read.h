@@ -9,6 +9,7 @@
 #include "base/keys/key_range.h"
 #include "base/time.h"
 #include "model/command.h"
+#include "node/base/options.h"
 
 namespace kvorum::node {
 

@@ -7,6 +7,7 @@
 #include "kv/base/job_shape.h"
 #include "model/calls.h"
 #include "model/keyspaces/partitions.h"
+#include "model/levels/level_table.h"
 #include "node/base/cluster/keyspace_change.h"
 #include "node/base/session/range_read.h"
 #include "node/replication/ordered/streamed_reply.h"
