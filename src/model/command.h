@@ -125,7 +125,7 @@ constexpr bool is_transaction(Op op) {
 // Cluster versions (node/base/version.h). The oldest is that of the last release: no node runs
 // below it.
 inline constexpr std::uint32_t kOldestVersion = 21;
-inline constexpr std::uint32_t kNewestVersion = 21;
+inline constexpr std::uint32_t kNewestVersion = 22;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;  // that stored runs and snapshots name
 // The version of unfinished formats. A node offers it only with --preview.
 inline constexpr std::uint32_t kPreviewVersion = 200;

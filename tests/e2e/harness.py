@@ -23,7 +23,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.append(os.path.join(ROOT, "tools"))
 importlib.import_module("test_output").observe()
 
-CLUSTER_VERSION = "21"  # the newest one that the program supports
+CLUSTER_VERSION = "22"  # the newest one that the program supports
 BINARY = os.environ.get("KVORUM_BIN", "build/release/src/app/kvorum")
 # The C++ library that a copy of the program needs.
 LIBRARIES = os.path.normpath(os.path.join(os.path.realpath(BINARY), "../../lib/kvorum"))
