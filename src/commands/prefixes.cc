@@ -20,11 +20,11 @@ Result<void> wrap(Handler wrapper, ByteView word, Wrappers& around) {
     }
     around.level = *level;
   } else if (wrapper == Handler::kKvContext) {
-    auto context = dynamo::parse_context(word);
+    auto context = dynamo::parse_client_context(word);
     if (!context) {
       return std::unexpected(context.error());
     }
-    dynamo::remove_placeholder(*context);
+    dynamo::remove_placeholder(context->versions);
     around.context = std::move(*context);
   } else {
     around.if_version = parse_number<std::uint64_t>(word);

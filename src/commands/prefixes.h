@@ -6,7 +6,7 @@
 #include <span>
 
 #include "commands/commands.h"
-#include "dynamo/records/version.h"
+#include "dynamo/records/client_context.h"
 #include "model/command.h"
 #include "model/levels/level.h"
 
@@ -14,7 +14,7 @@ namespace kvorum::node {
 
 struct Wrappers {
   std::optional<Level> level;
-  std::optional<dynamo::Context> context;
+  std::optional<dynamo::ClientContext> context;
   std::optional<std::uint64_t> if_version;  // packed; 0: the row must not be there
   bool receipt = false;
 

@@ -185,8 +185,11 @@ enum CommandFlag : std::int32_t {
   kRestoresSparse =
       1 << 19,            // RESTORE, from cluster version 18 on (kv/commands/dump/restore_flags.h)
   kFollowsPop = 1 << 20,  // a blocking pop, from cluster version 20 on (kv::PopChain)
+  // A kCall that puts popped elements back, from cluster version 22 on. If it creates its key, the
+  // key's deadline is number2, in log time.
+  kRestoresDeadline = 1 << 21,
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 21,
+  kFirstUnknownFlag = 1 << 22,
 };
 
 // The highest that the maximum size of a value can be set to.

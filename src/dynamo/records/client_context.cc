@@ -1,8 +1,13 @@
 #include "dynamo/records/client_context.h"
 
-#include <algorithm>
+#include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
+#include "base/checksum.h"
 #include "base/mutant.h"
+#include "base/parse.h"
 
 namespace kvorum::dynamo {
 namespace {
@@ -12,6 +17,29 @@ Context or_nothing_seen(const Context& context) {
 }
 
 }  // namespace
+
+bool ClientContext::belongs_to(ByteView key) const {
+  return key_hash == 0 || key_hash == checksum(key) || KVORUM_MUTANT(kForeignContext);
+}
+
+std::string format_client_context(const Context& versions, std::uint64_t key_hash) {
+  return key_hash == 0 || versions.empty() ? to_text(versions)
+                                           : fmt::format("{}-{:016x}", to_text(versions), key_hash);
+}
+
+kvorum::Result<ClientContext> parse_client_context(ByteView text) {
+  const auto dash = std::min(text.find('-'), text.size());
+  auto versions = parse_context(text.substr(0, dash));
+  if (!versions) {
+    return std::unexpected(std::move(versions.error()));
+  }
+  const auto hash = text.substr(std::min(dash + 1, text.size()));
+  const auto key_hash = parse_number<std::uint64_t>(hash, 16).value_or(0);
+  if (format_client_context(*versions, key_hash) != text) {
+    return fail(ErrorCode::kSyntax, "malformed context");
+  }
+  return ClientContext{std::move(*versions), key_hash};
+}
 
 Context nothing_seen() {
   Context context;

@@ -2,12 +2,25 @@
 // client has neither read nor written, because a write with that context would discard the sibling.
 #pragma once
 
+#include <cstdint>
 #include <optional>
+#include <string>
 
 #include "dynamo/core.h"
 #include "dynamo/records/version.h"
 
 namespace kvorum::dynamo {
+
+// A context as a client holds it. Its text is that of `versions`, and then "-" and the hash.
+struct ClientContext {
+  Context versions;
+  std::uint64_t key_hash = 0;  // checksum() of its key; 0 if any key accepts it
+
+  bool belongs_to(ByteView key) const;
+};
+
+std::string format_client_context(const Context& versions, std::uint64_t key_hash);
+kvorum::Result<ClientContext> parse_client_context(ByteView text);
 
 // A context that covers no version. Its text is not empty: a client that received none would send
 // none, and its write would replace all versions of its coordinator. It names node 0, which does

@@ -160,16 +160,10 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
     out += fmt::format("+level {}\n", to_string(*keyspace.level));
   }
   for (const auto& [prefix, level] : keyspace.prefixes.all()) {
-    out += fmt::format("+prefix {} ", to_string(level));
-    for (const char byte : prefix) {
-      const bool plain = byte > ' ' && byte <= '~' && byte != '%';
-      out += plain ? Bytes(1, byte) : fmt::format("%{:02x}", static_cast<unsigned char>(byte));
-    }
-    out += '\n';
+    out += fmt::format("+prefix {} {}\n", to_string(level), escape_prefix(prefix));
   }
-  if (const auto& open = keyspace.transition) {
-    out += fmt::format("+transition {} {} {} {} {}\n", open->version, open->least_w, open->w,
-                       open->r, open->flush_ms);
+  if (keyspace.transition) {
+    out += fmt::format("+transition {}\n", encode_transition(*keyspace.transition));
   }
 }
 
@@ -194,14 +188,8 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
     return decode_limit(line, keyspace);
   }
   if (kind == "+transition") {
-    const auto number = [&line]<class Int>(Int& into) {
-      const auto value = parse_number<Int>(take_until(line, ' '));
-      into = value.value_or(Int());
-      return value.has_value();
-    };
-    auto& open = keyspace.transition.emplace();
-    return number(open.version) && number(open.least_w) && number(open.w) && number(open.r) &&
-           number(open.flush_ms) && line.empty();
+    keyspace.transition = decode_transition(line);
+    return keyspace.transition.has_value();
   }
   const auto level = parse_level(take_until(line, ' '));
   const auto prefix = percent_decode(line);

@@ -1,9 +1,14 @@
 #include "model/keyspaces/policy.h"
 
 #include <endian.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>
+
+#include "base/parse.h"
+#include "base/percent.h"
+#include "base/words.h"
 
 namespace kvorum {
 namespace {
@@ -98,6 +103,63 @@ void PrefixPolicies::build_index() {
     const auto mask = head_of(Bytes(std::min(prefix.size(), kHeadBytes), '\xff'));
     index_.push_back({head_of(prefix), mask, prefix.size(), parent});
   }
+}
+
+void Transition::keep_counts(ByteView prefix, const Level& met) {
+  const auto found = std::ranges::find_if(
+      prefixes, [prefix](const EarlierCounts& one) { return ByteView(one.prefix) == prefix; });
+  auto& earlier = found != prefixes.end() ? *found : prefixes.emplace_back(Bytes(prefix));
+  earlier.w = std::max(earlier.w, met.w);
+  earlier.r = std::max(earlier.r, met.r);
+}
+
+Level Transition::with_earlier_counts(ByteView key, const PrefixPolicy* policy, Level met,
+                                      std::uint8_t n) const {
+  for (const auto& earlier : prefixes) {
+    // A change does not concern the keys that have a policy with a longer prefix.
+    if (key.starts_with(earlier.prefix) &&
+        (policy == nullptr || policy->prefix.size() <= earlier.prefix.size())) {
+      met.w = std::max(met.w, std::min(earlier.w, n));
+      met.r = std::max(met.r, std::min(earlier.r, n));
+    }
+  }
+  return met;
+}
+
+Bytes escape_prefix(ByteView prefix) {
+  Bytes out;
+  for (const char byte : prefix) {
+    const bool plain = byte > ' ' && byte <= '~' && byte != '%';
+    out += plain ? Bytes(1, byte) : fmt::format("%{:02x}", static_cast<unsigned char>(byte));
+  }
+  return out;
+}
+
+Bytes encode_transition(const Transition& transition) {
+  auto out = fmt::format("{} {} {} {} {}", transition.version, transition.least_w, transition.w,
+                         transition.r, transition.flush_ms);
+  for (const auto& [prefix, w, r] : transition.prefixes) {
+    out += fmt::format(" {} {} {}", w, r, escape_prefix(prefix));
+  }
+  return out;
+}
+
+std::optional<Transition> decode_transition(ByteView line) {
+  const auto number = [&line]<class Int>(Int& into) {
+    const auto value = parse_number<Int>(take_until(line, ' '));
+    into = value.value_or(Int());
+    return value.has_value();
+  };
+  Transition open;
+  bool is_valid = number(open.version) && number(open.least_w) && number(open.w) &&
+                  number(open.r) && number(open.flush_ms);
+  while (is_valid && !line.empty()) {
+    auto& earlier = open.prefixes.emplace_back();
+    is_valid = number(earlier.w) && number(earlier.r);
+    earlier.prefix = percent_decode(take_until(line, ' ')).value_or(Bytes());
+    is_valid = is_valid && !earlier.prefix.empty();
+  }
+  return is_valid ? std::optional(std::move(open)) : std::nullopt;
 }
 
 }  // namespace kvorum

@@ -52,6 +52,14 @@ class PrefixPolicies {
   std::vector<Entry> index_;  // one for each policy
 };
 
+// The W and R that the keys with a prefix had before its policy changed.
+struct EarlierCounts {
+  Bytes prefix;
+  std::uint8_t w = 1;
+  std::uint8_t r = 1;
+  friend bool operator==(const EarlierCounts&, const EarlierCounts&) = default;
+};
+
 // A change of a keyspace's policies that is not yet in force everywhere. It ends once every member
 // has stored it and, in a leaderless keyspace, a later anti-entropy round has completed.
 struct Transition {
@@ -61,7 +69,22 @@ struct Transition {
   std::uint8_t w = 1;          // for writes at the keyspace's default level
   std::uint8_t r = 1;          // for reads at that level
   std::uint32_t flush_ms = 0;  // the shorter interval is the stronger one
+  // One for each prefix whose policy has changed, from cluster version 22 on.
+  std::vector<EarlierCounts> prefixes = {};
+
+  // Raises the earlier counts of the prefix to those of `met`.
+  void keep_counts(ByteView prefix, const Level& met);
+  // `met`, with at least the earlier counts of the key, up to `n`. `policy` is the one that the key
+  // has now, or null.
+  Level with_earlier_counts(ByteView key, const PrefixPolicy* policy, Level met,
+                            std::uint8_t n) const;
   friend bool operator==(const Transition&, const Transition&) = default;
 };
+
+// For the keyspace table. It has no spaces, and percent_decode() reverses it.
+Bytes escape_prefix(ByteView prefix);
+// The rest of the table's line "+transition".
+Bytes encode_transition(const Transition& transition);
+std::optional<Transition> decode_transition(ByteView line);
 
 }  // namespace kvorum

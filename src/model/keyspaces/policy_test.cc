@@ -66,6 +66,8 @@ TEST(KeyspaceTable, KeepsPoliciesThroughItsEncoding) {
   fast.place_on({NodeId(1), NodeId(2), NodeId(3)});
   fast.prefixes.set("members ", level_named("session"));
   fast.transition = {.version = 9, .least_w = 2, .w = 3, .r = 1, .flush_ms = 100};
+  fast.transition->keep_counts("a b%\n", {.w = 3, .r = 1});
+  fast.transition->keep_counts("c", {.w = 1, .r = 2});
   const auto text = encode(table);
   EXPECT_NE(text.find("\n+level bounded:1000ms\n+prefix lease a%20b%0a%2541%00%ff\n"), text.npos);
   EXPECT_EQ(decode_keyspaces(text), table);

@@ -141,6 +141,16 @@ Result<InheritedLevel> provided_with_inherited_count(const Keyspace& keyspace, c
   });
 }
 
+Level provided_in_transition(const Keyspace& keyspace, ByteView key, const Level* asked,
+                             const Level& met) {
+  if (!keyspace.transition || met.w + met.r <= keyspace.n ||
+      (asked != nullptr && asked->kind == LevelKind::kEventual)) {
+    return met;
+  }
+  return keyspace.transition->with_earlier_counts(key, keyspace.prefixes.match(key), met,
+                                                  keyspace.n);
+}
+
 bool covers(const Level& a, const Level& b) {
   switch (b.kind) {
     case LevelKind::kPrefix:

@@ -53,4 +53,10 @@ Result<InheritedLevel> provided_with_inherited_count(const Keyspace& keyspace, c
 // Whether `a` guarantees all that `b` does. Both are provided by the same keyspace.
 bool covers(const Level& a, const Level& b);
 
+// What a request for `key` gets during a transition of a leaderless keyspace, if the policies
+// provide `met` for the level `asked`: the larger of the old and new counts of the key's prefix. A
+// level whose reads may miss writes anyway stays as it is, so it can keep the key available.
+Level provided_in_transition(const Keyspace& keyspace, ByteView key, const Level* asked,
+                             const Level& met);
+
 }  // namespace kvorum

@@ -50,6 +50,27 @@ Terms weakest_terms(const std::vector<Terms>& levels, const Terms& others) {
   return terms;
 }
 
+// During a change of prefix policies, raises W and R to the earlier ones of the command's keys.
+// `named` is the level of the request or the connection, whose own counts stay.
+void keep_earlier_counts(const Keyspace& keyspace, const Command& command, const Level* named,
+                         Terms& terms, KeyLevels* mixed) {
+  const auto raise = [&](ByteView key, Terms& one) {
+    auto met = provided_in_transition(keyspace, key, one.asked ? &*one.asked : nullptr, one.met);
+    met.w = named != nullptr && named->w != 0 ? one.met.w : met.w;
+    met.r = named != nullptr && named->r != 0 ? one.met.r : met.r;
+    if (met != one.met) {
+      one.met = met;
+      one.inherited = Share::kCount;
+      // The counts apply, which exceed those of the level's name.
+      one.asked = named != nullptr ? one.asked : std::nullopt;
+    }
+  };
+  std::size_t at = 0;
+  each_key(command, [&](ByteView key) {
+    raise(key, mixed != nullptr ? mixed->levels[mixed->of_key[at++]] : terms);
+  });
+}
+
 }  // namespace
 
 Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
@@ -123,6 +144,21 @@ bool Levels::weaken_plain(const Session& session, const Keyspace& keyspace, Choi
 Result<void> Levels::choose(const Session& session, const Keyspace& keyspace,
                             const Command& command, const std::optional<Level>& requested,
                             Terms& terms, std::unique_ptr<KeyLevels>& mixed) const {
+  auto chosen = choose_by_policies(session, keyspace, command, requested, terms, mixed);
+  if (keyspace.transition && chosen && !keyspace.transition->prefixes.empty()) [[unlikely]] {
+    const auto& own = is_write(command.op) ? session.write_level : session.read_level;
+    const auto& named = requested ? requested : own;
+    if (!named || names_one_count(*named)) {
+      keep_earlier_counts(keyspace, command, named ? &*named : nullptr, terms, mixed.get());
+    }
+  }
+  return chosen;
+}
+
+Result<void> Levels::choose_by_policies(const Session& session, const Keyspace& keyspace,
+                                        const Command& command,
+                                        const std::optional<Level>& requested, Terms& terms,
+                                        std::unique_ptr<KeyLevels>& mixed) const {
   const bool write = is_write(command.op);
   const auto& own = write ? session.write_level : session.read_level;
   if (requested || own) {
@@ -152,6 +188,13 @@ Result<void> Levels::choose_for_listing(const Session& session, const Keyspace& 
   for (const auto& policy : keyspace.prefixes.all()) {
     if (policy.prefix.starts_with(prefix)) {
       read.args.emplace_back(policy.prefix);
+    }
+  }
+  if (keyspace.transition) {
+    for (const auto& earlier : keyspace.transition->prefixes) {
+      if (earlier.prefix.starts_with(prefix)) {
+        read.args.emplace_back(earlier.prefix);
+      }
     }
   }
   std::unique_ptr<KeyLevels> mixed;

@@ -82,6 +82,10 @@ class Levels {
     }
     return {nullptr, keyspace.leaderless() ? LevelSource::kKeyspace : LevelSource::kCluster};
   }
+  // choose(), as if no prefix policy were in transition.
+  Result<void> choose_by_policies(const Session& session, const Keyspace& keyspace,
+                                  const Command& command, const std::optional<Level>& requested,
+                                  Terms& terms, std::unique_ptr<KeyLevels>& mixed) const;
   // The rest of choose_plain(), for levels other than `linearizable`.
   bool weaken_plain(const Session& session, const Keyspace& keyspace, Choice choice, bool write,
                     Terms& terms) const;

@@ -58,6 +58,10 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
       (command.op != Op::kDel || command.args.size() != 1)) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT applies only to SET, or to DEL of one key");
   }
+  if (around.context && !around.context->belongs_to(command.args[0])) {
+    return fail(ErrorCode::kGeneric,
+                "the context belongs to another key: read this key, and send that reply's context");
+  }
   if (command.op == Op::kFlush) {
     return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
   }
@@ -74,9 +78,9 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
                                 : ScatterRead::Inspection::kAll;
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms, inspection);
   }
-  auto made =
-      make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
-                                       std::optional(around.context), std::move(mixed));
+  auto made = make_pooled<LeaderlessOperation>(
+      pool(), deps_.operations, terms, is_write(command.op),
+      around.context.transform([](const auto& sent) { return sent.versions; }), std::move(mixed));
   each_key(command, [&](ByteView key) { static_cast<LeaderlessOperation&>(*made).add_key(key); });
   return made;
 }

@@ -17,6 +17,8 @@ constexpr Duration kPopSettlingTime = 300ms;  // many network delays
 constexpr Duration kPopReplyDelay = 100ms;
 constexpr Duration kPopTimeout = 2s;  // a silent node may cost 1 s of it
 constexpr int kFrozenConsumers = 4;
+constexpr const char* kPushWithTtl =
+    "redis.call('RPUSH', KEYS[1], 'a') return redis.call('EXPIRE', KEYS[1], 1000000000)";
 
 // One attempt, with a queue of its own. The public methods return a complaint, or an empty string.
 class PopTrial {
@@ -48,6 +50,17 @@ class PopTrial {
     return settled_length() + (consumer.has_job() ? 1 : 0) == 1
                ? ""
                : complaint("the job of a closed connection is not put back once");
+  }
+
+  std::string close_with_ttl() {
+    const auto& consumer = block(origin_);
+    delay_replies(kPopReplyDelay);
+    caller_.insist({host_}, {"EVAL", kPushWithTtl, "1", key_});
+    await_length(0);
+    caller_.close(consumer.conn);
+    return settled_length() > 0 && caller_.insist({host_}, {"TTL", key_}).integer == -1
+               ? complaint("a job that is put back has lost its queue's TTL")
+               : "";
   }
 
   std::string break_during_reply() {
@@ -150,7 +163,7 @@ void check_forwarded_pops(Caller& caller) {
   int attempts = 0;
   for (const auto scenario :
        {&PopTrial::deliver, &PopTrial::close_during_reply, &PopTrial::break_during_reply,
-        &PopTrial::break_after_empty_pop, &PopTrial::freeze_origin}) {
+        &PopTrial::break_after_empty_pop, &PopTrial::close_with_ttl, &PopTrial::freeze_origin}) {
     require_at_rest(caller, "a forwarded pop takes one job, for a live client", [&] {
       const auto host = cluster.leader(partition);
       if (!host || host == origin) {

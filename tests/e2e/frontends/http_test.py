@@ -405,9 +405,9 @@ class Leaderless(HttpTest):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "both", "leaderless", "conflict=siblings")
         wait_for(lambda: all(self.cluster.ask(node, "SELECT", "both") for node in (1, 2, 3, 4)),
                  "the keyspace everywhere")
-        # A writer that has seen another key alone is concurrent with whatever this one holds.
-        other = self.ask(1, "PUT", "/v1/kv/other?keyspace=both&w=3", b"x").headers["Kvorum-Context"]
-        for value, headers in ((b"one", {}), (b"two", {"Kvorum-Context": other})):
+        # A writer that has seen the key missing is concurrent with whatever it holds.
+        missing = self.ask(1, "GET", "/v1/kv/k?keyspace=both&r=3").headers["Kvorum-Context"]
+        for value, headers in ((b"one", {}), (b"two", {"Kvorum-Context": missing})):
             put = self.ask(1, "PUT", "/v1/kv/k?keyspace=both&w=3", value, headers)
             self.assertEqual(put.status, 204)
         got = self.ask(2, "GET", "/v1/kv/k?keyspace=both&r=2")

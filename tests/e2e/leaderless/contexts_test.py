@@ -60,6 +60,16 @@ class Contexts(ClusterTest):
         self.write(second, "cart", "ham", self.write(second, "cart", "eggs", nothing))
         self.assertEqual(self.values("cart"), {"milk", "ham"})
 
+    def test_another_key_refuses_a_context(self):
+        self.http("PUT", "ann", b"milk")
+        wait_for(lambda: "-" in self.context(1, "SET", "bob", "eggs"), "the cluster version")
+        context = self.http("GET", "bob").headers["Kvorum-Context"]
+        for method, body in (("PUT", b"tea"), ("DELETE", None)):
+            answer = self.http(method, "ann", body, {"Kvorum-Context": context})
+            self.assertEqual(answer.status, 400)
+            self.assertIn(b"another key", answer.body)
+        self.assertEqual(self.values("ann"), {"milk"})
+
     def replicas_of(self, key):
         return [replica[0] for replica in self.clients[1].ask("KV.SEARCH", key)]
 

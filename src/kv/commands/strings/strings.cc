@@ -314,6 +314,19 @@ void cas(const Command& command, const WriteStep& step) {
   step.reply.integer(equal ? 1 : 0);
 }
 
+// A key that exists keeps its own deadline, because its other elements belong to other writers.
+void call_with_deadline(const Command& command, const WriteStep& step) {
+  const WallMs deadline(command.number2);
+  const bool creates = step.table.look(step.first).row == nullptr;
+  if (creates && deadline <= step.now) {
+    return step.reply.integer(0);
+  }
+  call(command, step);
+  if (const auto spot = step.table.look(step.first); creates && spot.row != nullptr) {
+    step.table.set_deadline(spot, deadline, step.version);
+  }
+}
+
 void run_write(const Command& command, const WriteStep& step) {
   std::optional<MemoryScope> memory;
   if (MemoryScope::applies(command, step.table) &&
@@ -353,7 +366,8 @@ void run_write(const Command& command, const WriteStep& step) {
     case Op::kCas:
       return cas(command, step);
     case Op::kCall:
-      return call(command, step);
+      return command.has(kRestoresDeadline) ? call_with_deadline(command, step)
+                                            : call(command, step);
     case Op::kCatalogScript:
     case Op::kCatalogLibrary:
     case Op::kCatalogRemove:

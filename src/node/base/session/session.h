@@ -47,6 +47,7 @@ struct Session {
   // Maintained by leaderless/.
   struct LeaderlessState {
     dynamo::Context context;         // belongs to the last receipt
+    std::uint64_t context_key = 0;   // the hash of its key, if it has only one
     std::vector<NodeId> waited_for;  // other nodes that the last `session` read asked
     dynamo::Token token;             // what the session has seen
     OpenKeys open;

@@ -47,6 +47,9 @@ class BlockingCommand {
   virtual std::optional<Command> take_touch(WallMs /*now*/) { return std::nullopt; }
   // The command restricted to one source, so that it takes nothing that is reserved for others.
   virtual Command for_source(std::size_t /*source*/) const { return command(); }
+  // Right before the command is applied, for `source` or all sources: keeps the deadline of the key
+  // that it will pop from, which put_back() restores.
+  virtual void note_deadline(const kv::Table&, std::optional<std::size_t> /*source*/) {}
   // The encoded commands that put back the elements of a recorded reply.
   virtual std::vector<Bytes> put_back(ByteView /*reply*/) const { return {}; }
 

@@ -4,6 +4,7 @@
 
 #include "kv/base/kept_reply.h"
 #include "kv/commands/collections/blocking_pop.h"
+#include "kv/storage/table.h"
 #include "node/features/blocking/reply_values.h"
 #include "node/features/blocking/stream_command.h"
 
@@ -65,6 +66,15 @@ class PopCommand final : public BlockingCommand {
     return narrow;
   }
 
+  void note_deadline(const kv::Table& table, std::optional<std::size_t> source) override {
+    const kv::Row* row = nullptr;
+    const auto end = source ? *source + 1 : demand_.sources.size();
+    for (auto i = source.value_or(0); i < end && row == nullptr; ++i) {
+      row = table.find(demand_.sources[i].key);
+    }
+    deadline_ = row != nullptr ? table.deadline(*row) : std::nullopt;
+  }
+
   std::vector<Bytes> put_back(ByteView reply) const override {
     if (pop_.form == Form::kMove) {
       return {};  // the element is safe in its destination
@@ -75,6 +85,10 @@ class PopCommand final : public BlockingCommand {
     std::vector<Bytes> commands;
     for (auto left = popped.strings.size(); left > 1;) {
       auto push = make_call(call, {popped.strings.front()});
+      if (deadline_) {
+        push.flags |= kRestoresDeadline;
+        push.number2 = deadline_->value();
+      }
       if (pop_.sorted) {
         push.args.emplace_back("NX");  // a member that was added again keeps its newer score
       }
@@ -92,6 +106,7 @@ class PopCommand final : public BlockingCommand {
 
  private:
   kv::BlockingPop pop_;
+  std::optional<WallMs> deadline_;
 };
 
 }  // namespace

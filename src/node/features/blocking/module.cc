@@ -7,7 +7,7 @@ BlockingModule::BlockingModule(const Deps& deps)
                 deps.cluster.queries, deps.partitions),
       readers(deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.ordered.groups, deps.auth.authorizer,
-               deps.partitions, deps.ordered.quarantine, scheduler, readers}),
+               deps.partitions, deps.ordered.quarantine, scheduler, readers, deps.cluster.version}),
       requests{deps.runtime,           deps.sessions,      deps.cluster.metadata,
                deps.cluster.keyspaces, deps.ordered.reads, waiters} {
   deps.ordered.partition_deps.observers.push_back(&scheduler);

@@ -217,6 +217,13 @@ void Waiters::drain() {
   }
 }
 
+void Waiters::before_detached_write(ConnId owner, const kv::Table& table) {
+  if (deps_.version.allows(kRestoredDeadlinesSince) && !KVORUM_MUTANT(kPutBackWithoutDeadline)) {
+    auto& waiter = waiters_.at(waiter_of(owner));
+    waiter.command->note_deadline(table, waiter.source);
+  }
+}
+
 ReplyWriter& Waiters::before_write(ConnId owner) { return waiters_.at(waiter_of(owner)).recorder; }
 
 void Waiters::after_write(ConnId owner, const Applied& applied, Bytes long_reply) {

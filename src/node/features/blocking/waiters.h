@@ -14,8 +14,10 @@
 
 #include "kv/base/kept_reply.h"
 #include "node/base/auth/authorizer.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/runtime.h"
 #include "node/base/session/sessions.h"
+#include "node/base/version.h"
 #include "node/features/blocking/commands.h"
 #include "node/features/blocking/scheduler.h"
 #include "node/features/blocking/stream_readers.h"
@@ -25,6 +27,8 @@
 #include "node/replication/ordered/write_listener.h"
 
 namespace kvorum::node {
+
+inline constexpr FeatureVersion kRestoredDeadlinesSince(22);
 
 struct Waiter {
   enum class Phase : std::uint8_t {
@@ -96,6 +100,7 @@ class Waiters final : public WriteListener {
     const Quarantine& quarantine;
     WaitScheduler& scheduler;
     StreamReaders& readers;
+    const VersionGate& version;
   };
 
   explicit Waiters(const Deps& deps) : deps_(deps) {}
@@ -130,6 +135,7 @@ class Waiters final : public WriteListener {
   void drain();
   bool empty() const { return waiters_.empty(); }
 
+  void before_detached_write(ConnId owner, const kv::Table& table) override;
   ReplyWriter& before_write(ConnId owner) override;
   void after_write(ConnId owner, const Applied& applied, Bytes long_reply) override;
   void write_missed(ConnId owner) override;

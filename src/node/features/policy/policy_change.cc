@@ -16,6 +16,8 @@
 namespace kvorum::node {
 namespace {
 
+constexpr FeatureVersion kPrefixTransitionsSince(22);
+
 // Anti-entropy rounds take longer than a request may.
 constexpr Duration kLeaderlessTransitionTimeout = 10s;
 
@@ -28,7 +30,11 @@ Transition transition_from(const Keyspace& before, std::uint64_t version) {
   }
   const auto met =
       provided_by_default(before).value_or(Level{.w = before.current_w(), .r = before.r});
-  return {version, before.current_w(), met.w, met.r, before.current_flush_ms()};
+  Transition next{version, before.current_w(), met.w, met.r, before.current_flush_ms()};
+  if (before.transition) {
+    next.prefixes = before.transition->prefixes;
+  }
+  return next;
 }
 
 std::size_t count_prefixes(const KeyspaceTable& table) {
@@ -78,6 +84,11 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
   }
   if (*needs_transition) {
     keyspace.transition = transition_from(*before, table.version);
+  }
+  // Also in an earlier transition, whose larger counts can make a change look like a weakening.
+  if (keyspace.transition && keyspace.leaderless() && version_.allows(kPrefixTransitionsSince) &&
+      !KVORUM_MUTANT(kDropPrefixCounts)) {
+    keep_earlier_counts(*before, keyspace);
   }
   // Also for an earlier one: a retry after -UNKNOWN changes nothing, and must not succeed early.
   waits_ = keyspace.transition.has_value() && !KVORUM_MUTANT(kStrengthenEarly);
@@ -161,6 +172,28 @@ bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
     deleted_ = keyspace.prefixes.erase(prefix);
   }
   return deleted_ && may_strengthen(before, keyspace, prefix);
+}
+
+void PolicyChange::keep_earlier_counts(const Keyspace& before, Keyspace& keyspace) const {
+  const auto keep = [&](ByteView prefix) {
+    for (const auto& met : levels_under(before, prefix)) {
+      if (met) {
+        keyspace.transition->keep_counts(
+            prefix, before.transition ? before.transition->with_earlier_counts(
+                                            prefix, before.prefixes.match(prefix), *met, before.n)
+                                      : *met);
+      }
+    }
+  };
+  const auto keep_changed = [&](const PrefixPolicies& some, const PrefixPolicies& others) {
+    for (const auto& policy : some.all()) {
+      if (!std::ranges::contains(others.all(), policy)) {
+        keep(policy.prefix);
+      }
+    }
+  };
+  keep_changed(before.prefixes, keyspace.prefixes);
+  keep_changed(keyspace.prefixes, before.prefixes);
 }
 
 bool PolicyChange::may_strengthen(const Keyspace& before, const Keyspace& after,

@@ -12,6 +12,7 @@
 #include "node/base/auth/user_store.h"
 #include "node/base/cluster/keyspaces.h"
 #include "node/base/cluster/metadata_change.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/session/session.h"
 
 namespace kvorum::node {
@@ -22,10 +23,11 @@ class PolicyChange final : public MetadataChange {
   enum class Action : std::uint8_t { kAlter, kSet, kDelete };
 
   // `args` starts with the keyspace's name.
-  PolicyChange(const Deps& deps, const Keyspaces& keyspaces, const UserStore& users, Action action,
-               Args args)
+  PolicyChange(const Deps& deps, const Keyspaces& keyspaces, const VersionGate& version,
+               const UserStore& users, Action action, Args args)
       : MetadataChange(deps, kKeyspacesRowKey, {}),
         keyspaces_(keyspaces),
+        version_(version),
         users_(users),
         action_(action),
         arguments_(pack(args)) {}
@@ -41,6 +43,8 @@ class PolicyChange final : public MetadataChange {
   Result<bool> alter(Keyspace& keyspace, Args options) const;
   Result<bool> set_prefix(Keyspace& keyspace, ByteView prefix, ByteView level_name) const;
   bool delete_prefix(Keyspace& keyspace, ByteView prefix);
+  // Adds to the transition the counts that each prefix whose policy has changed had `before`.
+  void keep_earlier_counts(const Keyspace& before, Keyspace& keyspace) const;
   // Whether a key with this prefix may get a guarantee in `after` that it lacks in `before`.
   bool may_strengthen(const Keyspace& before, const Keyspace& after, ByteView prefix) const;
   // What such a key gets: for reads and for writes, without a user's level and with each user's.
@@ -51,6 +55,7 @@ class PolicyChange final : public MetadataChange {
   Error unconfirmed() const;
 
   const Keyspaces& keyspaces_;
+  const VersionGate& version_;
   const UserStore& users_;
   Action action_;
   Bytes arguments_;  // packed

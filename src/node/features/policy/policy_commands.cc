@@ -52,8 +52,8 @@ Result<RequestPtr> PolicyCommands::make_request(Args args) const {
 }
 
 RequestPtr PolicyCommands::make_change(PolicyChange::Action action, Args args) const {
-  return std::make_unique<PolicyChange>(cluster_.changes, cluster_.keyspaces, users_, action,
-                                        args.subspan(2));
+  return std::make_unique<PolicyChange>(cluster_.changes, cluster_.keyspaces, cluster_.version,
+                                        users_, action, args.subspan(2));
 }
 
 void PolicyCommands::list(const Session& session, Args args, ReplyWriter& reply) const {

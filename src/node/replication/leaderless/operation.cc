@@ -246,6 +246,10 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
                      : names_one_count(*level) ? inherit()
                                                : provided_leaderless(keyspace, *level);
     w = met ? std::max(w, met->w) : w;
+    if (met &&
+        (terms_.source >= LevelSource::kPrefix || (names_one_count(*level) && level->w == 0))) {
+      w = std::max(w, provided_in_transition(keyspace, key, level, *met).w);
+    }
     strict = strict || (met && !met->sloppy);
   });
   const auto raise = [w, strict](Terms& terms) {
@@ -430,6 +434,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   }
   session.leaderless.waited_for.clear();
   deps_.tokens.on_read(session, terms_, *row, now);
+  session.leaderless.context_key = context_key();
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }
@@ -456,6 +461,11 @@ bool LeaderlessOperation::query_at_once(Session& session, const Command& command
     deps_.tokens.reply_receipt(session, reply);
   }
   return true;
+}
+
+std::uint64_t LeaderlessOperation::context_key() const {
+  const auto is_first = [this](std::uint64_t key) { return key == keys_.front(); };
+  return !keys_.empty() && std::ranges::all_of(keys_, is_first) ? keys_.front() : 0;
 }
 
 void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo::Result> results,
@@ -499,6 +509,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
       }
     }
   }
+  session.leaderless.context_key = context_key();
   if (!keeps_siblings(deps_.keyspaces.of(session))) {
     session.leaderless.context = result.row.context;
   } else if (writes() && results.size() == 1) {

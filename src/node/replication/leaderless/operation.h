@@ -126,6 +126,8 @@ class LeaderlessOperation final : public DataRequest {
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
   bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
+  // The hash that the reply's context carries; 0 if the command has several keys.
+  std::uint64_t context_key() const;
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
   // Without a stamp. Empty if the partition's epoch may have changed since the request arrived.
   LwwPosition position_in(const Session& session, PartitionId partition, const Terms& terms,

@@ -10,9 +10,12 @@
 #include "dynamo/records/client_context.h"
 #include "model/levels/level.h"
 #include "model/levels/receipt.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 namespace {
+
+constexpr FeatureVersion kContextKeysSince(22);
 
 constexpr ByteView kLeaderlessToken = "kv2-";
 constexpr std::size_t kClusterDigits = 16;
@@ -96,12 +99,15 @@ void SessionTokens::reply_receipt(const Session& session, ReplyWriter& reply) co
   auto receipt = session.receipt;
   receipt.node = runtime_.self();
   Marks marks;
+  // With conflict=merge, no write accepts a context, and ETags are derived from its text.
+  const auto key_hash =
+      version_.allows(kContextKeysSince) && !receipt.merges ? session.leaderless.context_key : 0;
   if (receipt.leaderless) {
-    marks.context = dynamo::to_text(session.leaderless.context);
+    marks.context = dynamo::format_client_context(session.leaderless.context, key_hash);
   }
   const auto* keyspace = keyspaces_.of(session);
   if (receipt.siblings > 0 && keyspace != nullptr && keyspace->conflict == Conflict::kSiblings) {
-    marks.context_without_values = dynamo::to_text(dynamo::nothing_seen());
+    marks.context_without_values = dynamo::format_client_context(dynamo::nothing_seen(), key_hash);
   }
   const bool causal = keyspace != nullptr && keyspace->causal;
   if (receipt.leaderless && (receipt.met.kind != LevelKind::kQuorum || causal)) {

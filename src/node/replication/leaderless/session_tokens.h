@@ -21,6 +21,7 @@ class SessionTokens {
         membership_(cluster.membership),
         clock_(cluster.clock),
         keyspaces_(cluster.keyspaces),
+        version_(cluster.version),
         leaderless_(leaderless) {}
 
   // The time by which the session's reads judge expiry.
@@ -43,6 +44,7 @@ class SessionTokens {
   Membership& membership_;
   ClusterClock& clock_;
   const Keyspaces& keyspaces_;
+  const VersionGate& version_;
   Leaderless& leaderless_;
 };
 

@@ -140,9 +140,15 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
   if (direct) {
     no_yield_.emplace();
     take_from_outbox(seq);
+  } else {
+    applying_ = outbox().owner(seq);
+  }
+  if (is_detached(applying_)) {
+    deps_.listener.before_detached_write(applying_, deps_.state.machine->table());
+  }
+  if (direct) {
     return begin_reply();
   }
-  applying_ = outbox().owner(seq);
   denials_ = kv::Effects::of(command).value_or(kv::Effects{}).denials;
   return recorder_;
 }

@@ -10,6 +10,10 @@
 #include "node/base/options.h"
 #include "node/replication/ordered/reads/read_task.h"
 
+namespace kvorum::kv {
+class Table;
+}  // namespace kvorum::kv
+
 namespace kvorum::node {
 
 // Set in the outbox owner of a write that may outlive its connection. No connection has this bit.
@@ -42,6 +46,8 @@ class WriteListener {
   // The reply of the connection's next write is a redirect. Returns whether the write follows it,
   // in which case nothing else is reported.
   virtual bool redirect_write(ConnId, Slot) { return false; }
+  // The keys as a detached write is about to find them.
+  virtual void before_detached_write(ConnId /*owner*/, const kv::Table&) {}
   // Returns where the reply of the connection's next write goes.
   virtual ReplyWriter& before_write(ConnId conn) = 0;
   virtual void log_denials(ConnId, ByteView /*denials*/) {}

@@ -28,6 +28,9 @@ class WriteReplies final : public WriteListener {
   std::shared_ptr<ReadTask> reply_ahead(ConnId conn) override;
   void log_denials(ConnId conn, ByteView denials) override;
   bool redirect_write(ConnId conn, Slot slot) override;
+  void before_detached_write(ConnId owner, const kv::Table& table) override {
+    detached_->before_detached_write(owner, table);
+  }
   ReplyWriter& before_write(ConnId conn) override;
   void after_write(ConnId conn, const Applied& applied, Bytes long_reply) override;
   void write_missed(ConnId conn) override;

@@ -331,6 +331,47 @@ TEST_F(BlockingTest, AnUnknownPopIsReportedAsSuchAndPutBack) {
   EXPECT_EQ(reply(next), R"(["q" "a"])");
 }
 
+struct PutBackDeadlines : BlockingTest {
+  // The pop is committed, its client disconnects, and `meanwhile` runs before the put-back.
+  void abandon(const std::string& pop, const std::string& meanwhile = "PING") {
+    const auto client = pop_and_isolate(pop);
+    ask(meanwhile);
+    node(follower).disconnect(client.conn);
+    cluster.run_for(1s);
+    cluster.heal();
+    cluster.run_for(3s);
+  }
+};
+
+TEST_F(PutBackDeadlines, AreThoseOfTheKeyThatWasEmptied) {
+  ask("RPUSH q a");
+  ask("PEXPIREAT q 35184372088832");
+  abandon("BLPOP missing q 0");
+  EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a"])");
+  EXPECT_EQ(ask("PEXPIRETIME q"), "35184372088832");
+
+  ask("ZADD z 1 a 2 b");
+  ask("PEXPIREAT z 35184372088833");
+  abandon("BZMPOP 0 1 z MIN COUNT 2");
+  EXPECT_EQ(ask("ZCARD z"), "2");
+  EXPECT_EQ(ask("PEXPIRETIME z"), "35184372088833");
+}
+
+TEST_F(PutBackDeadlines, DoNotApplyToAKeyThatWasCreatedAgain) {
+  ask("RPUSH q a");
+  ask("EXPIRE q 100");
+  abandon("BLPOP q 0", "RPUSH q b");
+  EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a" "b"])");
+  EXPECT_EQ(ask("TTL q"), "-1");
+}
+
+TEST_F(PutBackDeadlines, KeepAnExpiredKeyAbsent) {
+  ask("RPUSH q a b");
+  ask("PEXPIRE q 500");
+  abandon("BLPOP q 0");
+  EXPECT_EQ(ask("EXISTS q"), "0");
+}
+
 TEST_F(BlockingTest, WithoutALeaderEveryFormClosesItsConnectionAfterTheRequestTimeout) {
   ask("XGROUP CREATE s g 0 MKSTREAM");
   std::vector clients = {block(follower, "BLPOP q 0"),

@@ -192,6 +192,49 @@ TEST_F(Policies, APrefixThatInheritsAHigherCountWaitsForAllNodes) {
   EXPECT_THAT(client.last(), StartsWith("-UNKNOWN"));
 }
 
+struct PrefixTransitions : Policies {
+  void SetUp() override {
+    Policies::SetUp();
+    cluster.run_for(1s);  // for the cluster version
+    change("KV.POLICY SET fast a: w=1,r=2");
+    change("KV.POLICY SET fast a:own: w=1,r=1");
+  }
+  // Leaves a transition open, with two replicas that can serve requests.
+  void begin(const std::string& command) {
+    cluster.crash(3);
+    cluster.run_for(2s);
+    TestClient admin(cluster, 1);
+    admin.send(command);
+    cluster.run_for(1s);
+  }
+};
+
+TEST_F(PrefixTransitions, UseTheLargerCountsUntilTheyEnd) {
+  change("KV.POLICY SET fast a: w=1,r=3");
+  begin("KV.POLICY SET fast a: w=2,r=2");
+  TestClient client(cluster, 1);
+  EXPECT_EQ(level_and_source(client, "SET a:1 v"), "w=2,r=3 prefix");
+  EXPECT_EQ(level_and_source(client, "KV.AT w=2,r=2 GET a:1"), "w=2,r=2 request");
+  EXPECT_EQ(level_and_source(client, "SET a:own:1 v"), "w=1,r=1 prefix");
+  cluster.start(3);
+  EXPECT_TRUE(cluster.run_until(
+      [&] { return !cluster.ask(1, "KV.KEYSPACE DESCRIBE fast").contains("transition"); }, 30s));
+  EXPECT_EQ(level_and_source(client, "SET a:1 v"), "w=2,r=2 prefix");
+}
+
+TEST_F(PrefixTransitions, CoverADeletedPolicyAndLeaveAWeakLevelAvailable) {
+  change("KV.KEYSPACE ALTER fast level=quorum");
+  change("KV.POLICY SET fast a: w=1,r=3");
+  begin("KV.POLICY DEL fast a:");
+  TestClient client(cluster, 1);
+  EXPECT_EQ(level_and_source(client, "SET a:1 v"), "w=2,r=3 keyspace");
+  EXPECT_EQ(level_and_source(client, "SET b v"), "w=2,r=2 keyspace");
+  TestClient admin(cluster, 1);
+  admin.send("KV.POLICY SET fast a: eventual");
+  cluster.run_for(1s);
+  EXPECT_EQ(client.ask("GET a:1"), R"("v")");
+}
+
 TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
   TestClient client(cluster, 1);
   client.ask("SET other v");

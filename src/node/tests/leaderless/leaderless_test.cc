@@ -369,6 +369,32 @@ TEST(Leaderless, SiblingsStandUntilAWriteThatHasSeenThem) {
   EXPECT_THAT(one.ask("KV.CONTEXT nonsense SET k v"), StartsWith("-ERR"));
 }
 
+TEST(ContextKeys, AnotherKeyRefusesAContextUnlessItHasNoHash) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  cluster.run_for(1s);  // for the cluster version
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE cart leaderless conflict=siblings w=3 r=1"), "OK");
+  Client one(cluster, 1, "cart");
+  ASSERT_EQ(one.ask("SET ann milk"), "OK");
+  ASSERT_EQ(one.ask("SET bob eggs"), "OK");
+  std::string context;
+  for (const auto* command : {"SET bob ham", "KV.AT all GET bob", "GET bob"}) {
+    const auto receipt = one.ask(std::string("KV.RECEIPT ") + command);
+    const std::string mark = "\"context\" \"";
+    const auto from = receipt.find(mark) + mark.size();
+    context = receipt.substr(from, receipt.find('"', from) - from);
+    EXPECT_THAT(one.ask("KV.CONTEXT " + context + " SET ann tea"), HasSubstr("another key"));
+    EXPECT_THAT(one.ask("KV.CONTEXT " + context + " DEL ann"), HasSubstr("another key"));
+  }
+  EXPECT_EQ(one.ask("GET ann"), "\"milk\"");
+  const auto versions = context.substr(0, context.find('-'));
+  for (const auto& cut : {versions + "-", context.substr(0, context.size() - 1)}) {
+    EXPECT_THAT(one.ask("KV.CONTEXT " + cut + " SET bob tea"), HasSubstr("malformed"));
+  }
+  EXPECT_EQ(one.ask("KV.CONTEXT " + versions + " SET bob tea"), "OK");
+  EXPECT_EQ(one.ask("GET bob"), "\"tea\"");
+}
+
 TEST(Keyspaces, NoneIsMadeBeforeTheClusterHasFormed) {
   TestCluster cluster(3);
   EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE early leaderless"), StartsWith("-LOADING"));

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "dynamo/records/client_context.h"
 #include "sim/loads/leaderless/free_client.h"
 
 namespace kvorum::sim {
@@ -28,9 +29,9 @@ void FreeLoad::see(const Client& client, Prng& prng, FreeWrite& write,
   const auto seen = client.contexts.find(write.key);
   const bool judged = client.moves_on() && write.key.front() != 't';
   if (client.space->siblings && !judged && seen != client.contexts.end() && prng.chance(1, 2)) {
-    const auto context = dynamo::parse_context(seen->second.text);
+    const auto context = dynamo::parse_client_context(seen->second.text);
     CHECK(context.has_value(), "a context that a server gave");
-    write.seen = *context;
+    write.seen = context->versions;
     write.seen_at = seen->second.at;
     write.known_values = &client.known_values;
     args.insert(args.end(), {"KV.CONTEXT", seen->second.text});

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/parse.h"
+#include "dynamo/records/client_context.h"
 #include "model/keyspaces/keyspace.h"
 #include "sim/loads/leaderless/free_client.h"
 #include "wire/resp.h"
@@ -267,9 +268,10 @@ void FreeLoad::answered(const Request& request, const wire::Reply& reply,
     }
     read.refilling = receipt != nullptr && field(*receipt, "refilling") == "yes";
     if (receipt != nullptr && request.siblings) {
-      const auto seen = dynamo::parse_context(field(*receipt, "context"));
+      const auto seen = dynamo::parse_client_context(field(*receipt, "context"));
       CHECK(seen.has_value(), "a context that a server gave");
-      read.has_seen = *seen;
+      CHECK(seen->belongs_to(read.key), "a context carries the hash of another key");
+      read.has_seen = seen->versions;
     }
     answered_(read);
   }

@@ -80,10 +80,10 @@ bool follows_precedence(const PolicyHistory& history, const PolicyRequest& reque
   const Period period{history.stored_until(request.period.start), request.period.end};
   return std::ranges::any_of(request.keys, [&](const std::string& key) {
     const auto choices = possible_choices(history, request, key, period, false);
-    // A queued write whose W was raised by a change reports its counts instead of a level's name.
-    const bool was_raised = request.leaderless && request.write && !request.named &&
-                            request.asked == request.met && request.asked.starts_with("w=") &&
-                            (choices.size() > 1 || history.values(kWSetting, period).size() > 1);
+    // A request whose counts were raised by a change reports them instead of a level's name. That
+    // happens to a queued write, and during the transition of a prefix policy.
+    const bool was_raised = request.leaderless && !request.named && request.asked == request.met &&
+                            request.asked.starts_with("w=");
     return std::ranges::any_of(choices, [&](const LevelChoice& choice) {
       // So does a leaderless keyspace during a transition.
       return choice.source == request.source &&
