@@ -21,7 +21,8 @@ from concurrent.futures import ThreadPoolExecutor
 VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
 SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",  # their suites
-            "node-test": "*Rewrites.*:HostChangeTest.WritesAvoid*"
+            "node-test": "Founders.*:*.TwoZones*:CompleteReplicas.*:Redundancy.*AdvisesNoRecovery:"
+                         "*Rewrites.*:HostChangeTest.WritesAvoid*"
                          ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
             "store-test": "Staged.*:ReplacedData.*"}
 # The audit must catch these too, without the invariants and the history checker, in these runs.

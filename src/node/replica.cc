@@ -139,7 +139,9 @@ void Replica::tick(Now now) {
   cluster_.bootstrap.tick();
   if (cluster_.registration.is_due() &&
       cluster_.registration.begin_attempt(leaderless_.fencing.is_registered())) {
-    leaderless_.fencing.register_replica();
+    if (cluster_.bootstrap.may_register_replica()) {
+      leaderless_.fencing.register_replica();
+    }
     cluster_.registration.propose(std::bind_front(&PeerAccess::add_first_keys, &auth_.peers));
   }
   cluster_.version.raise();

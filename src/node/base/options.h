@@ -156,7 +156,7 @@ struct Options {
   std::function<ProcessFigures()> process;
   // For INFO topology. Unlike `process`, it is cheap enough to be called every few seconds.
   std::function<status::ResourceUsage()> resource_usage;
-  // Called before a node stops that has bootstrapped alone beside its real cluster.
+  // Called before a node stops that has bootstrapped beside its real cluster.
   std::function<void(const std::string& reason)> on_superseded;
   Observer* observer = nullptr;  // optional; must outlive the node
   // Receives the maximum value size when the cluster settings change, for the request parsers.

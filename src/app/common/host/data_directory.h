@@ -46,7 +46,7 @@ Result<DirectoryState> inspect_directory(const std::string& path);
 Result<std::string> set_aside(const std::string& path, NodeId node);
 // Completes a set_aside() that was interrupted, if any.
 Result<void> finish_setting_aside(const std::string& path);
-// A node that has bootstrapped alone beside its real cluster must not serve again by itself.
+// A node that has bootstrapped beside its real cluster must not serve again by itself.
 void mark_superseded(const std::string& path, const std::string& reason);
 Result<void> check_not_superseded(const std::string& path);
 

@@ -103,7 +103,7 @@ void PeerAccess::refresh() {
   std::erase_if(passwords, [&seen](const Bytes& one) { return !seen.insert(one).second; });
   std::vector<Bytes> outdated{users_.directory().recorded_password(), Bytes()};
   if (record_) {
-    for (const auto& [node, setting] : record_->lone_settings) {
+    for (const auto& [node, setting] : record_->founder_settings) {
       outdated.push_back(setting);
     }
   }
@@ -179,8 +179,10 @@ std::optional<Bytes> PeerAccess::next_value() const {
     next.confirm(runtime_.self());
   }
   const auto& options = runtime_.options();
-  if (options.members.size() == 1 && options.peers_use_passwords && !options.password.empty()) {
-    next.add_lone_setting(options.self, options.password);
+  const bool may_bootstrap =
+      options.members.size() == 1 || has_node(cluster_.membership.founders(), options.self);
+  if (may_bootstrap && options.peers_use_passwords && !options.password.empty()) {
+    next.add_founder_setting(options.self, options.password);
   }
   next.finish(cluster_.membership.nodes());
   return next == *record_ ? std::nullopt : std::optional(next.encode());

@@ -12,7 +12,7 @@ namespace {
 
 constexpr ByteView kAdmissionPasswordsRecord = "peer-passwords";
 // For one node. Each costs a dial while a peer has none of the current passwords.
-constexpr std::size_t kMaxLoneSettings = 16;
+constexpr std::size_t kMaxFounderSettings = 16;
 
 void put_passwords(Bytes& out, const std::vector<Bytes>& passwords) {
   put_varint(out, passwords.size());
@@ -41,7 +41,7 @@ std::optional<PeerPasswords> PeerPasswords::decode(ByteView value) {
   record.previous = take_passwords(reader);
   for (auto count = reader.varint(); count > 0 && reader.ok(); --count) {
     const NodeId node(reader.fixed<NodeId::rep>());
-    record.lone_settings.emplace(node, reader.bytes());
+    record.founder_settings.emplace(node, reader.bytes());
   }
   while (reader.ok() && !reader.rest().empty()) {
     record.confirmed.emplace_back(reader.fixed<NodeId::rep>());
@@ -53,8 +53,8 @@ Bytes PeerPasswords::encode() const {
   Bytes value;
   put_passwords(value, current);
   put_passwords(value, previous);
-  put_varint(value, lone_settings.size());
-  for (const auto& [node, setting] : lone_settings) {
+  put_varint(value, founder_settings.size());
+  for (const auto& [node, setting] : founder_settings) {
     put_fixed(value, node.value());
     put_bytes(value, setting);
   }
@@ -83,17 +83,17 @@ void PeerPasswords::confirm(NodeId node) {
   }
 }
 
-void PeerPasswords::add_lone_setting(NodeId node, const Bytes& setting) {
-  std::erase_if(lone_settings,
+void PeerPasswords::add_founder_setting(NodeId node, const Bytes& setting) {
+  std::erase_if(founder_settings,
                 [&](const auto& one) { return one.first == node && one.second == setting; });
-  lone_settings.emplace(node, setting);
-  if (lone_settings.count(node) > kMaxLoneSettings) {
-    lone_settings.erase(lone_settings.lower_bound(node));
+  founder_settings.emplace(node, setting);
+  if (founder_settings.count(node) > kMaxFounderSettings) {
+    founder_settings.erase(founder_settings.lower_bound(node));
   }
 }
 
 void PeerPasswords::finish(const std::vector<NodeId>& members) {
-  std::erase_if(lone_settings, [&](const auto& one) { return !has_node(members, one.first); });
+  std::erase_if(founder_settings, [&](const auto& one) { return !has_node(members, one.first); });
   if (awaited(members).empty()) {
     previous.clear();
     confirmed.clear();

@@ -19,9 +19,9 @@ struct PeerPasswords {
   std::vector<Bytes> current{Bytes()};  // sorted, and never empty
   std::vector<Bytes> previous;          // newest first
   std::vector<NodeId> confirmed;        // have stored `current`; sorted
-  // The last values of `requirepass` of each member that would bootstrap alone after losing its
+  // The last values of `requirepass` of each member that could bootstrap again after losing its
   // disk, oldest first.
-  std::multimap<NodeId, Bytes> lone_settings;
+  std::multimap<NodeId, Bytes> founder_settings;
 
   // An absent key is an empty value. Nothing: the value is damaged.
   static std::optional<PeerPasswords> decode(ByteView value);
@@ -30,7 +30,7 @@ struct PeerPasswords {
   // `passwords` are those of `default`.
   void change_to(std::vector<Bytes> passwords);
   void confirm(NodeId node);
-  void add_lone_setting(NodeId node, const Bytes& setting);
+  void add_founder_setting(NodeId node, const Bytes& setting);
   // Drops the passwords that no member needs.
   void finish(const std::vector<NodeId>& members);
   std::vector<NodeId> awaited(const std::vector<NodeId>& members) const;

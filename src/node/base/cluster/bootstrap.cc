@@ -74,6 +74,22 @@ std::vector<NodeId> Bootstrap::missing_nodes() const {
   return nodes;
 }
 
+bool Bootstrap::may_register_replica() const {
+  const auto self = runtime_.self();
+  return !has_node(membership_.founders(), self) || metadata_.replicas().contains(self) ||
+         (is_done() && meta_.raft().persisted() >= meta_.machine().applied());
+}
+
+// The first entry does not register a founder that was left out.
+bool Bootstrap::awaits_founder() const {
+  const auto is_awaited = [this](NodeId node) {
+    return membership_.contains(node) && metadata_.registered().contains(node) &&
+           !metadata_.replicas().contains(node);
+  };
+  return std::ranges::any_of(membership_.founders(), is_awaited) &&
+         !KVORUM_MUTANT(kReadyBeforeFounders);
+}
+
 Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.random().next() | 1); }
 
 std::vector<Bytes> Bootstrap::founders() {
@@ -140,17 +156,21 @@ void Bootstrap::meet(const PeerHello& peer) {
 // A generated id is lost with the disk, so it differs from that of the real cluster.
 void Bootstrap::check_superseded(const PeerHello& peer) {
   const auto& options = runtime_.options();
-  const bool is_alone =
-      membership_.nodes().size() == 1 && !membership_.list().has_changed() && !is_restored();
-  if (!is_alone || !formation_ || !peer.formation || peer.formation == formation_ ||
+  const auto& list = membership_.list();
+  auto others = membership_.nodes();
+  std::erase(others, options.self);
+  const bool is_as_bootstrapped = !list.has_changed() && !list.recovery && !is_restored() &&
+                                  (others.empty() || !KVORUM_MUTANT(kFoundersServeBeside));
+  if (!is_as_bootstrapped || !formation_ || !peer.formation || peer.formation == formation_ ||
       (peer.cluster != options.cluster && !options.cluster_is_automatic) ||
-      peer.node == options.self || !has_node(peer.members, options.self)) {
+      membership_.contains(peer.node) || !has_node(peer.members, options.self)) {
     return;
   }
   const auto reason = fmt::format(
-      "this node has bootstrapped an empty cluster alone, but node {} knows it as a member of "
-      "another one. Its files stay. To rejoin, start it with an empty data directory{}",
-      peer.node.value(),
+      "this node has bootstrapped an empty cluster {0}, but node {1} knows it as a member of "
+      "another one. Its files stay. To rejoin, start it with an empty data directory{2}. If node "
+      "{1} is the outdated one, stop that node and remove the file `superseded` here",
+      others.empty() ? "alone" : "with " + name_nodes(others), peer.node.value(),
       peer.cluster == options.cluster ? ""
                                       : fmt::format(" and --join {}", peer.address.client_text()));
   if (options.on_superseded && !runtime_.has_failed()) {

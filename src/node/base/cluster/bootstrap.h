@@ -38,6 +38,12 @@ class Bootstrap {
   bool is_done() const;
   // The nodes that have yet to report an empty group 0.
   std::vector<NodeId> missing_nodes() const;
+  // A founder registers its leaderless replica only once it has synced the first entry, which is
+  // how the others learn of that.
+  bool may_register_replica() const;
+  // Whether a founder has yet to report that it has synced the first entry. Until then, the loss of
+  // another disk can leave the cluster without a leader.
+  bool awaits_founder() const;
   Bytes new_formation_id();
   // The keys and values that name the founding nodes in the first entry.
   std::vector<Bytes> founders();
@@ -45,7 +51,8 @@ class Bootstrap {
   void fill_handshake(PeerHello& hello) const;
   // Adopts the member list of a peer of this cluster, and its address.
   void meet(const PeerHello& peer);
-  // Stops a node that has bootstrapped alone, if the peer shows that it is a member elsewhere.
+  // Stops a founder of a cluster that was never restored, recovered or changed, if a node outside
+  // that cluster lists it as a member.
   void check_superseded(const PeerHello& peer);
   // For a recovery: from now on, nodes with the old bootstrap id are another cluster's.
   void renew(Formation formation);

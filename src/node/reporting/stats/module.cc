@@ -68,7 +68,7 @@ StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
                  deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
                  deps.dispatch.levels, deps.staleness, deps.ordered.groups,
-                 deps.cluster.peer_health}),
+                 deps.cluster.peer_health, deps.cluster.bootstrap}),
       catch_ups({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
                  deps.leaderless.replica}),
       vitals({deps.runtime, deps.sessions, deps.cluster, readiness, deps.statistics.slow_log(),

@@ -184,6 +184,9 @@ bool Readiness::is_refilling() const {
 status::Readiness Readiness::collect() const {
   const auto reads = state(false);
   const bool is_asked = reads == status::Condition::kReady && !KVORUM_MUTANT(kReadyWithoutVote);
+  if (is_asked && deps_.bootstrap.awaits_founder()) {
+    return {reads, state(true), status::Condition::kNotFormed};
+  }
   return {reads, state(true), is_asked ? redundancy() : std::nullopt};
 }
 

@@ -5,6 +5,7 @@
 #include "health/node_status.h"
 #include "model/keyspaces/keyspace.h"
 #include "node/base/auth/user_store.h"
+#include "node/base/cluster/bootstrap.h"
 #include "node/base/cluster/membership.h"
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/peer_health.h"
@@ -33,6 +34,7 @@ class Readiness {
     const StalenessMeter& staleness;
     const GroupDirectory& groups;
     const PeerHealth& peers;
+    const Bootstrap& bootstrap;
   };
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}

@@ -177,6 +177,43 @@ TEST(Forming, TellsOtherNodeListsAndOtherClustersApart) {
   EXPECT_THAT(node.objection(peer), HasSubstr("lists nodes 1 2, and this node's lists 1 2 3"));
 }
 
+TEST(Founders, StopWhenANodeOutsideTheirListKnowsThemFromAnotherCluster) {
+  std::string reason;
+  TestCluster cluster(3, 1, [&reason](Options& options) {
+    options.on_superseded = [&reason](const std::string& text) { reason = text; };
+  });
+  cluster.wait_leader();
+  cluster.run_for(1s);
+  auto peer = cluster.hello(NodeId(2));
+  peer.formation = Formation(2);
+  cluster.node(1).node->meet(peer);
+  EXPECT_EQ(reason, "") << "node 2 is on its list, and may be the one with the wrong directory";
+  peer.node = NodeId(4);
+  peer.members = {NodeId(4), NodeId(5)};
+  cluster.node(1).node->meet(peer);
+  EXPECT_EQ(reason, "") << "the other cluster does not list node 1";
+  peer.members = {NodeId(1), NodeId(2), NodeId(3), NodeId(4)};
+  cluster.node(1).may_stop = true;
+  cluster.node(1).node->meet(peer);
+  EXPECT_THAT(reason, HasSubstr("an empty cluster with nodes 2 and 3, but node 4 knows it"));
+  EXPECT_THAT(reason, HasSubstr("If node 4 is the outdated one"));
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.node(1).node == nullptr; }));
+}
+
+TEST(Founders, AreReadyOnlyOnceAllHaveTheFirstEntry) {
+  TestCluster cluster(3);
+  start_apart(cluster, {1, 2, 3});
+  cluster.deaf.insert({NodeId(3), kMetaPartition});
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(1, "SET k v") == "OK"; }));
+  cluster.run_for(2s);
+  EXPECT_THAT(cluster.ask(1, "KV.READY"), HasSubstr("writes:ready redundancy:not-formed"));
+  cluster.deaf.clear();
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    EXPECT_TRUE(cluster.run_until(
+        [&] { return cluster.ask(id, "KV.READY") == "\"reads:ready writes:ready\""; }));
+  }
+}
+
 TEST(Forming, TheConfigurationOnDiskRules) {
   TestCluster cluster(3);
   cluster.wait_leader();  // long before the first checkpoint
