@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "health/quorum_rule.h"
 #include "node/base/cluster/forming.h"
 #include "node/base/options.h"
@@ -44,6 +45,18 @@ std::vector<NodeId> QuorumHealth::stalled(std::vector<NodeId> nodes) const {
   return nodes;
 }
 
+// The log records that a new disk votes, so a node that may be behind cannot rule that out. A voter
+// is behind only until a leader has had time to reach it.
+bool QuorumHealth::may_have_regained_vote(NodeId node) const {
+  const auto peer = membership_.peers().find(node);
+  if (peer == membership_.peers().end() || peer->second.hello.blank ||
+      KVORUM_MUTANT(kAdviseRecoveryWhileBehind)) {
+    return false;
+  }
+  return !meta_.raft().votes() ||
+         runtime_.now().mono < peer->second.up_since + runtime_.options().election_timeout;
+}
+
 std::string QuorumHealth::diagnosis() const {
   const bool alone =
       std::all_of(membership_.peers().begin(), membership_.peers().end(), [](const auto& known) {
@@ -68,10 +81,11 @@ std::string QuorumHealth::diagnosis() const {
   }
   const auto& group = meta_.raft();
   const auto& voters = group.config().voters;
-  const auto empty = voteless();
+  auto empty = voteless();
   auto gone = silent(voters);
   // These are connected, but send no probes until they have the metadata.
   std::erase_if(gone, [&empty](NodeId node) { return has_node(empty, node); });
+  std::erase_if(empty, [this](NodeId node) { return may_have_regained_vote(node); });
   const auto stuck = stalled(voters);
   const auto counts = [&](NodeId node) {
     return !has_node(empty, node) && !has_node(gone, node) && !has_node(stuck, node);
@@ -102,8 +116,10 @@ Error QuorumHealth::no_leader() const {
 
 Error QuorumHealth::not_formed() const {
   const auto why = diagnosis();
-  return {ErrorCode::kLoading,
-          why.empty() ? "the cluster is bootstrapping; try again in a moment" : why};
+  const auto* const wait = bootstrap_.formation() && !bootstrap_.may_vote()
+                               ? "this node is receiving the cluster's data; try again in a moment"
+                               : "the cluster is bootstrapping; try again in a moment";
+  return {ErrorCode::kLoading, why.empty() ? wait : why};
 }
 
 void QuorumHealth::log_changes() {

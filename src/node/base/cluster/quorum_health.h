@@ -26,6 +26,8 @@ class QuorumHealth {
 
   // The voters of group 0 that are up but have no vote, because their disks were empty.
   std::vector<NodeId> voteless() const;
+  // Whether one of those may vote again, although this node's log does not say so yet.
+  bool may_have_regained_vote(NodeId node) const;
   // Those of the nodes that do not answer, and those that answer but store nothing.
   std::vector<NodeId> silent(std::vector<NodeId> nodes) const;
   std::vector<NodeId> stalled(std::vector<NodeId> nodes) const;

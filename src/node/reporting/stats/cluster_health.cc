@@ -120,7 +120,9 @@ status::NodeFacts ClusterHealth::node_facts(const ClusterMember& member,
   node.is_away = member.away;
   node.is_connected = has_node(view.up, node.id);
   node.answers = health.answers(node.id);
-  node.is_voteless = has_node(view.voteless, node.id);
+  node.is_voteless =
+      has_node(view.voteless, node.id) &&
+      (cluster.bootstrap.may_vote() || !cluster.health.may_have_regained_vote(node.id));
   node.is_fenced = has_node(view.fenced, node.id);
   const auto* report = deps_.meter.report_of(node.id);
   if (report != nullptr) {

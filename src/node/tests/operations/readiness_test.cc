@@ -46,6 +46,20 @@ TEST_F(Redundancy, ReplacingEachDiskAsSoonAsTheLastIsReadyLosesNothing) {
   EXPECT_EQ(TestClient(cluster_, 1).ask("KV.AT all GET k"), "\"w\"");
 }
 
+TEST_F(Redundancy, ANodeThatIsCatchingUpAdvisesNoRecovery) {
+  for (const std::uint32_t id : {1, 2}) {
+    replace_disk(id);
+    ASSERT_TRUE(reports(id, kReady)) << id;
+  }
+  cluster_.deaf.insert({NodeId(3), kMetaPartition});
+  replace_disk(3);
+  cluster_.run_for(2s);
+  EXPECT_THAT(cluster_.ask(3, "SELECT 1"),
+              testing::StartsWith("-LOADING this node is receiving the cluster's data"));
+  EXPECT_THAT(cluster_.ask(3, "KV.STATUS"), testing::Not(HasSubstr("kvorum recover")));
+  EXPECT_THAT(cluster_.node(3).notes, testing::Not(HasSubstr("kvorum recover")));
+}
+
 TEST_F(Redundancy, TheVoteIsAwaitedInEveryGroup) {
   replace_disk(3);
   ASSERT_TRUE(reports(3, "\"reads:ready writes:ready redundancy:no-vote\""));
