@@ -12,6 +12,26 @@
 
 namespace kvorum::node {
 
+std::vector<NodeId> complete_replicas(const Placement& placement, std::size_t ordinal,
+                                      const GroupReport* report) {
+  const bool knows_voters =
+      report != nullptr && !report->config.voters.empty() && !KVORUM_MUTANT(kLeavingLearnerCounts);
+  const auto votes = [&](NodeId node) {
+    return knows_voters && has_node(report->config.voters, node);
+  };
+  const auto has_left = [&](NodeId node) {
+    return knows_voters && placement.residence(ordinal, node) == Residence::kLeaving &&
+           !votes(node);
+  };
+  auto nodes = placement.holders(ordinal);
+  const bool has_vacancy = std::erase_if(nodes, has_left) > 0;
+  std::erase_if(nodes, [&](NodeId node) {
+    return placement.residence(ordinal, node) == Residence::kArriving &&
+           !(has_vacancy && votes(node));
+  });
+  return nodes;
+}
+
 Residence GroupDirectory::residence(PartitionId id, NodeId node) const {
   const auto* keyspace = metadata_.keyspace_of(id);
   return keyspace != nullptr && keyspace->is_placed()
@@ -36,9 +56,10 @@ std::vector<NodeId> GroupDirectory::holders(PartitionId id, Residence only) cons
 }
 
 std::vector<NodeId> GroupDirectory::complete_holders(PartitionId id) const {
-  auto nodes = holders(id);
-  std::erase_if(nodes, [&](NodeId node) { return residence(id, node) == Residence::kArriving; });
-  return nodes;
+  const auto* keyspace = metadata_.keyspace_of(id);
+  return keyspace != nullptr && keyspace->is_placed()
+             ? complete_replicas(keyspace->placement, keyspace->ordinal(id), find(id))
+             : holders(id);
 }
 
 std::vector<NodeId> GroupDirectory::residents(const Keyspace& keyspace) const {

@@ -16,6 +16,11 @@
 
 namespace kvorum::node {
 
+// The holders of a placed partition that have all its data. A leaving one counts while the leader's
+// report, if there is one, lists it as a voter. After that, an arriving voter takes its place.
+std::vector<NodeId> complete_replicas(const Placement& placement, std::size_t ordinal,
+                                      const GroupReport* report);
+
 class GroupDirectory {
  public:
   static constexpr Duration kReportInterval = 1s;
@@ -38,7 +43,7 @@ class GroupDirectory {
   // The nodes that have a replica or are receiving one. Lost nodes count until they are replaced.
   std::vector<NodeId> holders(PartitionId id) const;
   std::vector<NodeId> holders(PartitionId id, Residence only) const;
-  // Without the nodes that are still receiving theirs.
+  // Without the nodes that are still receiving theirs, or are leaving and have no vote.
   std::vector<NodeId> complete_holders(PartitionId id) const;
   // The nodes that have and keep a replica of any partition of the keyspace, ascending.
   std::vector<NodeId> residents(const Keyspace& keyspace) const;
