@@ -50,7 +50,7 @@ void begin_move(Keyspace& keyspace, const MemberList& list, const NodeSet& skipp
     return;
   }
   const auto n = std::min<std::size_t>(placement.wanted_n, active.size());
-  auto target = spread_replicas(placement.replicas, n, active, skipped, zones_of(list));
+  auto target = spread_replicas(placement.replicas, n, active, skipped, replica_zones(list));
   const bool ignores_zones = !target;  // for now: it is planned again when their nodes return
   if (ignores_zones) {
     target = spread_replicas(placement.replicas, n, active, skipped);

@@ -101,7 +101,7 @@ class ReplacementSearch {
       obstacles += (obstacles.empty() ? "" : ", ") + obstacle;
     }
     const auto rule =
-        fmt::format("a {} may hold only {} of {}", zones_of(list_).empty() ? "host" : "zone",
+        fmt::format("a {} may hold only {} of {}", replica_zones(list_).empty() ? "host" : "zone",
                     per_domain_, group_.wanted.size());
     return {.obstacle = obstacles.empty() ? "no spare node fits, because " + rule
                                           : "no spare node that fits can take over: " + obstacles};

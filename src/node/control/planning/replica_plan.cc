@@ -217,7 +217,7 @@ ReplicaPlan plan_replicas(const KeyspaceTable& table, const ClusterView& view) {
 }
 
 FailureDomains failure_domains(const MemberList& list) {
-  auto domains = zones_of(list);
+  auto domains = replica_zones(list);
   for (const auto node : list.in_state(MemberState::kActive)) {
     domains.try_emplace(node, list.find(node)->address.host);
   }

@@ -8,7 +8,9 @@
 #include "model/cluster/peer_codec.h"
 #include "model/keyspaces/partitions.h"
 #include "node/control/members/member_plan.h"
+#include "node/control/planning/placement_plan.h"
 #include "node/control/planning/replica_moves.h"
+#include "node/replication/ordered/group_directory.h"
 
 namespace kvorum::node::replica_plan_test {
 namespace {
@@ -223,6 +225,29 @@ TEST_F(ReplicaPlanTest, EndsAndKeepsZonesWhileSizesChange) {
   }
 }
 
+TEST_F(ReplicaPlanTest, TwoZonesBothGetAReplicaOfEachPartition) {
+  add_nodes(6);
+  for (auto& member : table.members.members) {
+    member.zone = member.id <= NodeId(3) ? "east" : "west";
+  }
+  const auto in_both = Each(testing::AllOf(testing::Contains(testing::Le(NodeId(3))),
+                                           testing::Contains(testing::Gt(NodeId(3)))));
+  place(2, kGiB, 6);
+  settle();
+  for (const auto& keyspace : table.keyspaces) {
+    EXPECT_THAT(keyspace.placement.replicas, in_both);
+  }
+
+  auto leaderless = parse_keyspace("carts", {"leaderless"}, 3).value();
+  leaderless.place_on({NodeId(1), NodeId(2), NodeId(3)});
+  for (const auto node : view.up) {
+    view.reports[node].moves[leaderless.first_partition].placement = leaderless.placement.number;
+  }
+  advance_placement(leaderless, table.members, view);
+  ASSERT_TRUE(leaderless.placement.is_moving());
+  EXPECT_THAT(leaderless.placement.others, in_both);
+}
+
 TEST_F(ReplicaPlanTest, BalancesUnequalSizes) {
   Prng random(1);
   add_nodes(6);
@@ -236,6 +261,27 @@ TEST_F(ReplicaPlanTest, BalancesUnequalSizes) {
     settle();
     EXPECT_LT(std::ranges::max(loads()) * 100 / total, 60U) << round;
   }
+}
+
+TEST(CompleteReplicas, IncludeALeavingHolderOnlyWhileItVotes) {
+  const auto nodes = [](ByteView text) { return split_nodes(text).value(); };
+  Placement placement;
+  placement.phase = MovePhase::kCopy;
+  const auto complete = [&](ByteView voters) {
+    GroupReport report;
+    report.config.voters = nodes(voters);
+    return join_nodes(complete_replicas(placement, 0, &report));
+  };
+  placement.others = {nodes("1,2,3")};
+  placement.replicas = {nodes("1,2,4")};
+  EXPECT_EQ(complete("1,2,3"), "1,2,3");
+  EXPECT_EQ(complete("1,2,4"), "1,2,4");
+
+  // The move is cancelled before node 4 has the data.
+  placement.others = {nodes("1,2,3,4")};
+  placement.replicas = {nodes("1,2,3")};
+  EXPECT_EQ(complete("1,2,3"), "1,2,3");
+  EXPECT_EQ(join_nodes(complete_replicas(placement, 0, nullptr)), "1,2,3,4");
 }
 
 TEST(PlacementReportFormat, IsUnchangedWhileOnlyMainIsPlaced) {

@@ -50,8 +50,13 @@ std::vector<NodeId> pick_across(const FailureDomains& domains,
 }
 
 FailureDomains zones_of(const MemberList& list) {
+  return count_zones(list) >= kMinZones ? replica_zones(list) : FailureDomains();
+}
+
+FailureDomains replica_zones(const MemberList& list) {
   FailureDomains zones;
-  if (count_zones(list) >= kMinZones && !KVORUM_MUTANT(kMajorityInOneZone)) {
+  const std::size_t enough = KVORUM_MUTANT(kTwoZonesIgnored) ? kMinZones : 2;
+  if (count_zones(list) >= enough && !KVORUM_MUTANT(kMajorityInOneZone)) {
     for (const auto node : list.in_state(MemberState::kActive)) {
       const auto& zone = list.find(node)->zone;
       zones[node] = zone.empty() ? "#" + std::to_string(node.value()) : zone;

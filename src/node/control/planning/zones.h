@@ -1,5 +1,5 @@
-// Keeps a majority of each group out of any one zone. That needs three zones; with fewer, they have
-// no effect. A node without a zone shares none with another.
+// Keeps a majority of each group out of any one zone. That needs three zones. With two, each
+// partition has a replica in both. A node without a zone shares none with another.
 #pragma once
 
 #include <map>
@@ -22,8 +22,10 @@ std::size_t count_in_domain(const FailureDomains& domains, const std::vector<Nod
 std::vector<NodeId> pick_across(const FailureDomains& domains,
                                 const std::vector<NodeId>& candidates, std::size_t limit);
 
-// The zones of the active members. Empty if they have no effect.
+// The zones of the active members. Empty unless a majority can survive the loss of a zone.
 FailureDomains zones_of(const MemberList& list);
+// The same for replicas, which are also spread over two zones.
+FailureDomains replica_zones(const MemberList& list);
 // The most voters that tolerate the loss of any zone, chosen in the order of `candidates`.
 std::vector<NodeId> voters_across(const FailureDomains& zones,
                                   const std::vector<NodeId>& candidates);
