@@ -33,6 +33,7 @@ KEYS = 2000
 CONNECTIONS = 50
 ROUNDS = 2  # for each role, after one to warm up
 REQUESTS = 3200  # per round
+TRANSACTION_REQUESTS = 4  # MULTI, two commands and EXEC
 AUDIT_SAMPLE = 256
 LIMITER_SHA = hashlib.sha1(LIMITER.encode()).hexdigest()
 DRIVER = "request_path"
@@ -46,6 +47,7 @@ class Load(NamedTuple):
     reads: bool = False
     level: str = "default"  # of reads
     policies: tuple[str, ...] = ()  # prefixes that get the level `linearizable`
+    follow_up: Optional[Callable[[int], tuple[object, ...]]] = None  # both run in one transaction
 
 
 def set_request(number: int) -> tuple[object, ...]:
@@ -65,6 +67,8 @@ LOADS = (
     Load("ZADD", lambda number: ("ZADD", "zset", 0, f"element:{number:012d}")),
     Load("LPUSH", lambda _: ("LPUSH", "list", VALUE)),
     Load("rate-limiter script", lambda number: ("EVALSHA", LIMITER_SHA, 1, f"r:{number:012d}")),
+    Load("MULTI INCR EXPIRE EXEC", lambda number: ("INCR", f"n:{number:012d}"),
+         follow_up=lambda number: ("EXPIRE", f"n:{number:012d}", 3600)),
     Load("eventual SET", set_request, "fast"),
     Load("eventual GET", get_request, "fast", reads=True),
     Load("merging INCR", lambda number: ("INCR", f"n:{number:012d}"), "merged"),
@@ -83,7 +87,10 @@ def fill_requests(load: Load) -> list[bytes]:
 
 def round_requests(load: Load) -> list[bytes]:
     numbers = random.Random(1).choices(range(KEYS), k=REQUESTS)
-    return [encode(*load.request(number)) for number in numbers]
+    if load.follow_up is None:
+        return [encode(*load.request(number)) for number in numbers]
+    return [encode(*command) for number in numbers[:REQUESTS // TRANSACTION_REQUESTS]
+            for command in (("MULTI",), load.request(number), load.follow_up(number), ("EXEC",))]
 
 
 def send(node: int, client: int, requests: list[bytes]) -> bytes:
@@ -121,6 +128,8 @@ def setup_steps(load: Load) -> bytes:
 def all_steps(load: Load, depth: int, audit: Optional[int]) -> bytes:
     """The input of bench/request_path.cc. It makes one profile for each field of Count."""
     steps = setup_steps(load)
+    if load.follow_up is not None:  # a pipeline holds whole transactions
+        depth += -depth % TRANSACTION_REQUESTS
     one_round = batches(round_requests(load), depth)
     if audit is not None:
         steps += administer("KV.AUDIT", "START", 1, audit, nodes=len(NODES))

@@ -22,6 +22,7 @@ VIOLATION, NOT_CONVERGED = 1, 4
 CORNER_SEEDS = 150  # tried before the default seeds
 SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",  # their suites
             "node-test": "Founders.*:*.TwoZones*:CompleteReplicas.*:Redundancy.*AdvisesNoRecovery:"
+                         "TransactionSize.*:KeyspaceLayout.*:"
                          "*Rewrites.*:HostChangeTest.WritesAvoid*"
                          ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
             "store-test": "Staged.*:ReplacedData.*"}

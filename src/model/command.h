@@ -166,6 +166,9 @@ enum CommandFlag : std::int32_t {
   // so the leader evaluates it, and can undo all parts. Applying an entry ignores it.
   kMayExceedMemory = 1 << 6,
   kExpectAbsent = 1 << 7,
+  // kExec and kExecWatched, from cluster version 22 on: the memory limit applies to the whole
+  // (kv/commands/transaction_size.h), and none of its commands can fail at that limit alone.
+  kCheckedOnce = 1 << 7,
   kByDigest = 1 << 7,     // kSet with kIfEqual: the value's digest is compared
   kRelativeTtl = 1 << 8,  // number = ms from the entry's stamp
   kAbsoluteTtl = 1 << 9,  // number = ms since the Unix epoch

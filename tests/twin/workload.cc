@@ -134,6 +134,11 @@ Workload::Request Workload::transaction(const kv::Machine& machine, bool logged)
   const auto conditions = std::exchange(watched_, {});
   exec.op = logged ? Op::kExec : Op::kExecRead;
   exec.args = {conditions, commands};
+  if (logged && exec.number > 1 && total_ % 3 == 0) {  // twins must agree on its size
+    limit_memory(exec, std::size_t{1024} << total_ % 11);
+    exec.flags |= kCheckedOnce;
+    description_ += fmt::format("(limited to {} KiB)\n", exec.memory_limit_kb);
+  }
   const auto absent = std::exchange(watched_absent_, {});
   if (!absent.empty() && !random_.one_in(8)) {  // otherwise as before cluster version 6
     exec.op = logged ? Op::kExecWatched : Op::kExecRead;

@@ -79,7 +79,7 @@ function quorumInEffect({ level = "", n, w, r }) {
 function isUnused({ name, level, transition, replicas, scope }) {
   const { first_partition: first, partitions } =
     cluster?.keyspaces.find((one) => one.name === name) ?? {};
-  const hasSettings = level || transition || replicas || scope === "partition";
+  const hasSettings = level || transition || replicas || (scope && scope !== "keyspace");
   return /^db\d+$/.test(name) && !hasSettings && !cluster?.status.partitions.some(
     ({ partition, keys }) => partition >= first && partition < first + partitions && keys > 0);
 }
@@ -113,7 +113,8 @@ function keyspaceTable(listed) {
         keyspace.replicas && [" ", html("small", `replicas=${keyspace.replicas}`)],
         keyspace.leaders && [" ", html("small", `leaders=${keyspace.leaders}`)],
         keyspace.leaseholders && [" ", html("small", `leaseholders=${keyspace.leaseholders}`)],
-        keyspace.scope === "partition" && [" ", html("small", "scope=partition")]),
+        keyspace.scope && keyspace.scope !== "keyspace" &&
+          [" ", html("small", `scope=${keyspace.scope}`)]),
         html("td", rowButton("Edit", name, "alter-keyspace", { "data-keyspace": name })));
     }));
 }

@@ -269,7 +269,7 @@ interface KeyspacePolicy {
   level?: string;
   transition?: string;
   replicas?: number;
-  scope?: "keyspace" | "partition";
+  scope?: "keyspace" | "transaction" | "partition";
   leaders?: string;
   leaseholders?: string;
   n?: number;

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "base/work.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/transaction_size.h"
 #include "kv/legacy/rules.h"
 #include "model/keyspaces/limit_advice.h"
 #include "model/transaction.h"
@@ -14,6 +16,13 @@ namespace {
 
 std::size_t memory_limit_of(const Command& command) {
   return std::size_t{command.memory_limit_kb} << 10;
+}
+
+// A single command cannot take effect in part, and its own estimate is more exact.
+bool is_checked_once(const Command& command) {
+  return (command.op == Op::kExec || command.op == Op::kExecWatched) && command.has(kCheckedOnce) &&
+         command.number > 1 && command.memory_limit_kb != 0 &&
+         !KVORUM_MUTANT(kUncheckedTransaction);
 }
 
 std::size_t offset_in(const Elements& elements, std::size_t index) {
@@ -45,13 +54,19 @@ ByteView script_memory_setting(const Options& options) {
                                                                      : "command_memory_bytes";
 }
 
-bool is_oversized(const Command& command, const Table& table) {
+bool exceeds_estimate(const Command& command, const Table& table) {
   const auto limit = memory_limit_of(command);
   if (limit == 0 || !well_formed(command)) {
     return false;
   }
   const auto need = estimate_memory(command, table, limit);
   return std::max(need.input, need.working + need.output) > limit;
+}
+
+bool is_oversized(const Command& command, const Table& table) {
+  return is_checked_once(command) && well_formed(command)
+             ? transaction_size(command, &table) > memory_limit_of(command)
+             : exceeds_estimate(command, table);
 }
 
 bool holds_oversized(const Command& command, const Table& table) {
@@ -72,7 +87,10 @@ MemoryScope::MemoryScope(const Command& command, const Table& table, ReplyWriter
       exact_(command.memory_limit_kb != 0 ? !legacy::estimates_reply_size(command)
                                           : outer_ != nullptr && outer_->exact_),
       names_setting_(command.memory_limit_kb != 0 ? !legacy::omits_memory_setting(command)
-                                                  : outer_ != nullptr && outer_->names_setting_) {}
+                                                  : outer_ != nullptr && outer_->names_setting_),
+      is_checked_once_(in_transaction()
+                           ? outer_->is_checked_once_ && !KVORUM_MUTANT(kLimitInTransaction)
+                           : is_checked_once(command)) {}
 
 MemoryScope::~MemoryScope() {
   table_.memory_scope() = outer_;
@@ -81,7 +99,26 @@ MemoryScope::~MemoryScope() {
   }
 }
 
+bool MemoryScope::admit_transaction() {
+  const auto size = transaction_size(command_, &table_);
+  if (size > limit_) {
+    return refuse();
+  }
+  // The writer of a long reply allocates it in one piece.
+  return size <= work::kCopyStepBytes || reserve(estimate_memory(command_, table_, limit_));
+}
+
+bool MemoryScope::refuse() {
+  need_ = {};
+  refused_ = true;
+  reply_.error(over_memory_limit(limit_, names_setting_));
+  return false;
+}
+
 bool MemoryScope::admit(Scripts& scripts) {
+  if (is_checked_once_ && is_transaction(command_.op)) {
+    return admit_transaction();
+  }
   if (!reserve(estimate_memory(command_, table_, limit_))) {
     return false;
   }
@@ -90,7 +127,13 @@ bool MemoryScope::admit(Scripts& scripts) {
   }
   // A trial. The command may have been oversized before the earlier ones of its entry ran.
   const auto before = scripts.missing->size();
-  add_missing(command_, table_, is_write(command_.op), *scripts.missing);
+  if (is_checked_once_) {
+    auto unlimited = command_;  // it runs even if it is oversized
+    unlimited.memory_limit_kb = 0;
+    add_missing(unlimited, table_, is_write(command_.op), *scripts.missing);
+  } else {
+    add_missing(command_, table_, is_write(command_.op), *scripts.missing);
+  }
   if (scripts.missing->size() > before) {
     reply_.error({ErrorCode::kTimeout, "a value that it needs is not in memory"});
     return false;
@@ -99,6 +142,9 @@ bool MemoryScope::admit(Scripts& scripts) {
 }
 
 bool MemoryScope::fits(const MemoryNeed& need) const {
+  if (is_checked_once_) {
+    return true;
+  }
   auto total = std::max(need.working, need_.working) + std::max(need.output, need_.output);
   if (total > 0 && in_transaction()) {
     total += outer_->write_output_ + (is_write(command_.op) ? 0 : outer_->read_output_);
@@ -125,10 +171,7 @@ bool MemoryScope::report(const MemoryNeed& need) const {
 
 bool MemoryScope::reserve(const MemoryNeed& need) {
   if (!fits(need) || !report(need)) {
-    need_ = {};
-    refused_ = true;
-    reply_.error(over_memory_limit(limit_, names_setting_));
-    return false;
+    return refuse();
   }
   need_.working = std::max(need_.working, need.working);
   need_.output = std::max(need_.output, need.output);

@@ -26,7 +26,9 @@ struct MemoryNeed {
 
 // The part that follows from the sizes of the keys; reads no value (memory_estimate.cc).
 MemoryNeed estimate_memory(const Command& command, const Table& table, std::size_t limit);
-// Whether it would now be refused for that estimate. Its cold values are then not fetched.
+bool exceeds_estimate(const Command& command, const Table& table);
+// Whether it would now be refused for that estimate, or a transaction with kCheckedOnce for its
+// size. Its cold values are then not fetched.
 bool is_oversized(const Command& command, const Table& table);
 // The same, for the command or one inside it.
 bool holds_oversized(const Command& command, const Table& table);
@@ -57,6 +59,8 @@ class MemoryScope {
 
  private:
   bool in_transaction() const { return outer_ != nullptr && is_transaction(outer_->command_.op); }
+  bool admit_transaction();
+  bool refuse();
   bool fits(const MemoryNeed& need) const;
   // Reports the need to the table's observer, and returns whether that accepts it.
   bool report(const MemoryNeed& need) const;
@@ -68,6 +72,7 @@ class MemoryScope {
   std::size_t limit_;
   bool exact_;
   bool names_setting_;
+  bool is_checked_once_;  // a transaction with kCheckedOnce, or one of its commands
   bool refused_ = false;
   MemoryNeed need_;
   // Of a transaction's finished commands. Reads may differ between replicas (SCAN, geospatial

@@ -28,6 +28,7 @@ constexpr ByteView kCausalWord = "level=causal";
 constexpr ByteView kLevelOption = "level=";
 constexpr ByteView kLocalConditionsLine = "+conditions local";
 constexpr ByteView kPartitionScopeLine = "+scope partition";
+constexpr ByteView kTransactionScopeLine = "+scope transaction";
 constexpr ByteView kFollowerLeasesLine = "+leaseholders all";
 
 bool is_name(ByteView name) {
@@ -144,7 +145,7 @@ bool decode_addition(ByteView line, Keyspace& keyspace) {
 // The lines of a keyspace's policies start with '+', as no other line does.
 void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (keyspace.partition_scope) {
-    out += fmt::format("{}\n", kPartitionScopeLine);
+    out += fmt::format("+scope {}\n", scope_name(keyspace));
   }
   if (!keyspace.leader_zones.empty()) {
     out += fmt::format("+leaders {}\n", fmt::join(keyspace.leader_zones, ","));
@@ -168,8 +169,9 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
 }
 
 bool decode_policy(ByteView line, Keyspace& keyspace) {
-  if (line == kPartitionScopeLine) {
+  if (line == kPartitionScopeLine || line == kTransactionScopeLine) {
     keyspace.partition_scope = true;
+    keyspace.atomic_transactions = line == kTransactionScopeLine;
     return true;
   }
   if (line == kFollowerLeasesLine) {
@@ -236,8 +238,9 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     return !keyspace.leaderless() && (keyspace.follower_leases || value == "leader");
   }
   if (name == "scope" && !keyspace.leaderless()) {
-    reason = "use keyspace or partition";
-    keyspace.partition_scope = value == "partition";
+    reason = "use keyspace, transaction or partition";
+    keyspace.atomic_transactions = value == "transaction";
+    keyspace.partition_scope = keyspace.atomic_transactions || value == "partition";
     return keyspace.partition_scope || value == "keyspace";
   }
   if (!keyspace.leaderless()) {

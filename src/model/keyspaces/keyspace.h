@@ -51,9 +51,10 @@ struct Keyspace {
   std::vector<NodeId> voters;
   std::vector<NodeId> learners;
   Placement placement;  // an ordered keyspace without one is on all nodes
-                        // scope=partition: commands are atomic, and pipelines ordered, only within
-                        // a partition.
+  // scope=partition or transaction: commands are atomic, and pipelines ordered, only within a
+  // partition.
   bool partition_scope = false;
+  bool atomic_transactions = false;  // scope=transaction: MULTI is never divided
   // leaders=: the zones in which the leaders should be, best first. Empty: any.
   std::vector<std::string> leader_zones;
   bool follower_leases = false;  // leaseholders=all: every replica serves `lease` reads by itself
@@ -109,6 +110,11 @@ Keyspace main_keyspace();
 
 // "fsync", or "interval:100ms".
 std::string durability_word(const Keyspace& keyspace);
+inline const char* scope_name(const Keyspace& keyspace) {
+  return keyspace.atomic_transactions ? "transaction"
+         : keyspace.partition_scope   ? "partition"
+                                      : "keyspace";
+}
 inline const char* conditions_word(const Keyspace& keyspace) {
   return keyspace.local_conditions ? "local" : "refused";
 }
@@ -136,8 +142,8 @@ std::optional<KeyspaceTable> decode_keyspaces(ByteView value);
 
 // KV.KEYSPACE CREATE's words behind the name: [ordered|leaderless] [n=3] [w=1] [r=1]
 // [conflict=lww|siblings|lexical|merge] [partitions=12] [durability=fsync|interval:100ms]
-// [level=L] [conditions=local|refused] [scope=keyspace|partition] [id=N]. The caller checks that
-// the keyspace provides the level.
+// [level=L] [conditions=local|refused] [scope=keyspace|transaction|partition] [id=N]. The caller
+// checks that the keyspace provides the level.
 Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& words,
                                 std::size_t members);
 // Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]

@@ -98,6 +98,10 @@ void CommandBuilder::limit(Command& command) const {
                                    kv::kMinCommandValues * value_limit_.bytes()));
   }
   mark_version7(command);
+  constexpr FeatureVersion kCheckedOnceSince(22);
+  if (command.op == Op::kExec && version_.allows(kCheckedOnceSince)) {
+    command.flags |= kCheckedOnce;
+  }
 }
 
 void CommandBuilder::complete(Session& session, Command& command, Request* routed) {

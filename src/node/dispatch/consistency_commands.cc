@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
+#include "base/mutant.h"
 #include "commands/commands.h"
 #include "model/keyspaces/keyspace.h"
 #include "model/keyspaces/partitions.h"
@@ -137,7 +138,11 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
         {ErrorCode::kToken,
          "the session token belongs to another cluster, or is from before a recovery"});
   }
-  if (token->index && deps_.partitions.find(token->partition) == nullptr &&
+  // No read can miss a write of a dropped partition.
+  const bool is_dropped =
+      deps_.metadata.is_dropped(token->partition) && !KVORUM_MUTANT(kDroppedToken);
+  const bool sets_bound = token->index && !is_dropped;
+  if (sets_bound && deps_.partitions.find(token->partition) == nullptr &&
       deps_.groups.residence(token->partition, deps_.runtime.self()) != Residence::kNone) {
     return reply.error({ErrorCode::kToken,
                         "the session token refers to a partition that this cluster does not have"});
@@ -145,7 +150,7 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
   if (fresh) {
     forget_seen(session);
   }
-  if (token->index) {
+  if (sets_bound) {
     session.see(token->partition, std::max(token->index, session.lower_bound(token->partition)));
   }
   reply.status("OK");

@@ -470,6 +470,11 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
       return hold(session, call, std::move(gate), pending);
     }
   }
+  if (handler == Handler::kKvSession) {
+    if (auto gate = deps_.metadata_wait.for_token(session, args, pending.arrived)) {
+      return hold(session, call, std::move(gate), pending);
+    }
+  }
   deps_.authorizer.audit(session, handler, args);
   if (!request) {
     pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(request.error()));

@@ -1,5 +1,7 @@
 #include "node/dispatch/metadata_wait.h"
 
+#include "base/mutant.h"
+#include "model/levels/level.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -22,7 +24,20 @@ MetadataWait::MetadataWait(Runtime& runtime, ClusterModule& cluster, const Parti
           CommandGate::Arrival::kKept) {}
 
 RequestPtr MetadataWait::for_version(const Session& session, Args args, Instant arrived) {
-  if (!cluster_.version.may_be_outdated() || is_current(arrived)) {
+  return cluster_.version.may_be_outdated() ? until_current(session, args, arrived) : nullptr;
+}
+
+RequestPtr MetadataWait::for_token(const Session& session, Args args, Instant arrived) {
+  const auto token = parse_token(args.back());
+  const bool is_unknown = token && token->index &&
+                          token->cluster == cluster_.membership.token_id() &&
+                          token->partition >= cluster_.metadata.keyspaces().next_partition;
+  return is_unknown && !KVORUM_MUTANT(kEarlyToken) ? until_current(session, args, arrived)
+                                                   : nullptr;
+}
+
+RequestPtr MetadataWait::until_current(const Session& session, Args args, Instant arrived) {
+  if (is_current(arrived)) {
     return nullptr;
   }
   return gate_.hold(

@@ -25,8 +25,11 @@ class MetadataWait {
   // (node/replication/scripts/no_cluster.h). A call of an unknown script also waits for the earlier
   // commands of its connection.
   RequestPtr for_script(const Session& session, const Invocation& call, Instant arrived);
+  // For KV.SESSION, whose token may name a partition that another node has just created.
+  RequestPtr for_token(const Session& session, Args args, Instant arrived);
 
  private:
+  RequestPtr until_current(const Session& session, Args args, Instant arrived);
   bool is_current(Instant arrived) const;
   // Otherwise, it arranges for the connection to be woken.
   bool has_caught_up(ConnId conn, Instant arrived);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/mutant.h"
 #include "commands/commands.h"
 #include "commands/prefixes.h"
 #include "commands/rights.h"
@@ -17,10 +18,10 @@ namespace kvorum::node {
 namespace {
 
 // Errors in the request itself, and that of a connection which has not said whose it is.
-bool refuses_every_attempt(ErrorCode code, bool is_exec) {
-  // A failed WATCH can cause CROSSSLOT.
+// CROSSSLOT is not among them: it depends on the keyspace's layout, and on WATCH.
+bool refuses_every_attempt(ErrorCode code) {
   return code == ErrorCode::kGeneric || code == ErrorCode::kSyntax || code == ErrorCode::kNoAuth ||
-         (code == ErrorCode::kCrossSlot && !is_exec);
+         (code == ErrorCode::kCrossSlot && KVORUM_MUTANT(kUnloggedCrossSlot));
 }
 
 // Empty if no limits and no permissions would make it a write that KV.ONCE can number.
@@ -49,7 +50,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
   const auto* keyspace = deps_.keyspaces.of(session);
   const auto args = call.command().args;
   const auto& around = call.wrappers();
-  if (refuses_every_attempt(error.code, executed != nullptr) || !call.is_once_write() ||
+  if (refuses_every_attempt(error.code) || !call.is_once_write() ||
       (keyspace != nullptr && keyspace->leaderless()) || !around) {
     return std::nullopt;
   }

@@ -20,7 +20,7 @@ void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
                                                    : TableAccess::kLoading;
   const auto is_large = [&](const Command& write) {
     return is_transaction(write.op) &&
-           may_fail_in_part(write, target.machine().table(), access, target.reply_turns().growth());
+           may_reach_limit(write, target.machine().table(), access, target.reply_turns().growth());
   };
   if (is_once(command.op) ? is_large(decoded(command.args[0])) : is_large(command)) {
     command.flags |= kMayExceedMemory;

@@ -8,11 +8,13 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
+#include "base/mutant.h"
 #include "commands/prefixes.h"
 #include "commands/subcommands.h"
 #include "kv/machine/machine.h"
 #include "model/calls.h"
 #include "model/entry.h"
+#include "model/keys.h"
 #include "model/transaction.h"
 #include "node/base/session/exec_reply.h"
 #include "node/base/version.h"
@@ -47,6 +49,15 @@ Command load_only(ByteView text) {
           .flags = kVersion6 | kOnlyLoads,
           .number = static_cast<std::int64_t>(Call::eval),
           .args = {text, "0"}};
+}
+
+Command queued_commands(const Transaction& transaction) {
+  return {.op = Op::kExec, .args = {ByteView(), transaction.commands}};
+}
+
+// Scripts and SORT name the partitions of their keyspace (reach_of()).
+bool carries_layout(const Transaction& transaction) {
+  return holds_finder(queued_commands(transaction));
 }
 
 }  // namespace
@@ -239,13 +250,9 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
       keyspace->partitions > 1) {
     return fail(ErrorCode::kExecAbort);  // without keys it would miss its earlier attempts
   }
-  for (const auto& [key, partition, version, watched_at] : executed_.watched) {
-    if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
-      return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
-    }
-    put_condition(key, version, executed_.conditions);
-    if (version == Version()) {
-      put_absent_key(key, watched_at, executed_.absent_keys);
+  if (!executed_.watched.empty()) {
+    if (auto added = add_conditions(keyspace); !added) {
+      return std::unexpected(std::move(added.error()));
     }
   }
   Command command;
@@ -258,6 +265,30 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
     command.args.push_back(executed_.absent_keys);
   }
   return command;
+}
+
+Result<void> TransactionBuilder::add_conditions(const Keyspace* keyspace) {
+  const auto is_dropped = [this](const Watched& one) {
+    return keyspaces_.is_dropped(one.partition) && !KVORUM_MUTANT(kDroppedWatch);
+  };
+  if (keyspace != nullptr && !keyspace->leaderless() &&
+      std::ranges::any_of(executed_.watched, is_dropped)) {
+    // The condition fails in the partition of the commands, wherever the watched keys are now.
+    ByteView any_key = executed_.watched.front().key;
+    each_key(queued_commands(executed_), [&any_key](ByteView key) { any_key = key; });
+    put_condition(any_key, Watched::kChanged, executed_.conditions);
+    return {};
+  }
+  for (const auto& [key, partition, version, watched_at] : executed_.watched) {
+    if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
+      return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
+    }
+    put_condition(key, version, executed_.conditions);
+    if (version == Version()) {
+      put_absent_key(key, watched_at, executed_.absent_keys);
+    }
+  }
+  return {};
 }
 
 void TransactionBuilder::attach_node_commands(Session& session, Pending& exec) {
@@ -288,8 +319,11 @@ void TransactionBuilder::abort_in_new_keyspaces(const Sessions& sessions,
   for (const auto& [id, session] : sessions) {
     const auto* const user = session->login.user;
     const auto* const keyspace = session->transaction.count > 0 ? keyspaces_.of(*session) : nullptr;
-    if (keyspace != nullptr && keyspace->first_partition >= first_new && user != nullptr &&
-        user->has_database_rules()) {
+    if (keyspace == nullptr || keyspace->first_partition < first_new) {
+      continue;
+    }
+    if ((user != nullptr && user->has_database_rules()) || keyspace->leaderless() ||
+        (carries_layout(session->transaction) && !KVORUM_MUTANT(kQueuedLayout))) {
       session->transaction.refuse();
     }
   }

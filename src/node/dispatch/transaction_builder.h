@@ -46,12 +46,15 @@ class TransactionBuilder {
   void move_if_long(Command& exec, Request& request);
   // Frees the last transaction once its EXEC is dispatched.
   void release() { std::exchange(executed_, {}); }
-  // A keyspace can take the number of a dropped one, against which the queued commands of a user
-  // with database rules were checked. The partitions of the new keyspaces begin at `first_new`.
+  // A keyspace can take the number of a dropped one. Aborts the transactions whose queued commands
+  // were checked against the old one, or carry its layout. The partitions of the new keyspaces
+  // begin at `first_new`.
   void abort_in_new_keyspaces(const Sessions& sessions, PartitionId first_new) const;
 
  private:
   Result<void> check_available(const Session& session) const;
+  // Encodes the watched keys of `executed_`.
+  Result<void> add_conditions(const Keyspace* keyspace);
   // Adds the nested command if it can run in the keyspace and at this node.
   Result<void> admit(Session& session, Command& command, Args args) const;
   // The form that a command takes inside a transaction.

@@ -22,7 +22,7 @@ void add_main_flags(CLI::App* command, MainWords& main) {
   const CLI::Range count(1u, std::uint32_t{Keyspace::kMaxReplicas});
   command
       ->add_option("--partitions", main.partitions,
-                   "Number of partitions (default 1; leaderless 12)")
+                   "Number of partitions of `main` (default 1; leaderless 12)")
       ->check(CLI::Range(1u, kMaxPartitions));
   command
       ->add_option("--level", main.level,

@@ -242,7 +242,7 @@ void Runner::run_transaction(const Command& transaction, Bytes& out) {
   if (!conditions_hold(transaction, *table_)) {
     return reply.nil_array();
   }
-  if (version_ != Version() && is_oversized(transaction, *table_)) {
+  if (version_ != Version() && exceeds_estimate(transaction, *table_)) {
     return reply.error(over_memory_limit(std::size_t{transaction.memory_limit_kb} << 10));
   }
   reply.array(static_cast<std::size_t>(transaction.number));

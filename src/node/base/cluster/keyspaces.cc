@@ -18,6 +18,8 @@
 namespace kvorum::node {
 namespace {
 
+constexpr FeatureVersion kTransactionScopeSince(22);
+
 void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
                     const Keyspaces::UsageLookup& usage_of, ReplyWriter& reply) {
   const auto number = [&](ByteView name, std::int64_t value) {
@@ -41,7 +43,7 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
     number("replicas", keyspace.placement.wanted_n);
   }
   if (keyspace.partition_scope) {
-    text("scope", "partition");
+    text("scope", scope_name(keyspace));
   }
   if (!keyspace.leader_zones.empty()) {
     text("leaders", fmt::to_string(fmt::join(keyspace.leader_zones, ",")));
@@ -134,6 +136,11 @@ void Keyspaces::select(Session& session, Args args, ReplyWriter& reply) {
 
 Result<RequestPtr> Keyspaces::make_change(Args args) const {
   const auto word = upper(args[1]);
+  if ((word == "CREATE" || word == "ALTER") && !version_.allows(kTransactionScopeSince) &&
+      std::ranges::any_of(args, [](ByteView arg) { return same_word(arg, "scope=transaction"); })) {
+    return fail(ErrorCode::kRefused,
+                "scope=transaction is not available until all nodes run this version");
+  }
   if (word == "CREATE" && args.size() > 2) {
     const auto& list = metadata_.keyspaces().members;
     auto keyspace = parse_keyspace(args[2], {args.begin() + 3, args.end()},

@@ -11,6 +11,7 @@
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/metadata_change.h"
 #include "node/base/cluster/quorum_health.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/session/handlers.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
@@ -20,8 +21,12 @@ namespace kvorum::node {
 class Keyspaces {
  public:
   Keyspaces(Membership& membership, const Metadata& metadata, const QuorumHealth& health,
-            const MetadataChange::Deps& changes)
-      : membership_(membership), metadata_(metadata), health_(health), changes_(changes) {}
+            const VersionGate& version, const MetadataChange::Deps& changes)
+      : membership_(membership),
+        metadata_(metadata),
+        health_(health),
+        version_(version),
+        changes_(changes) {}
   void bind(Handlers& handlers);
   // After the table has changed.
   void on_metadata() const;
@@ -46,6 +51,7 @@ class Keyspaces {
     return metadata_.keyspaces().find(session.keyspace);
   }
   const KeyspaceTable& table() const { return metadata_.keyspaces(); }
+  bool is_dropped(PartitionId id) const { return metadata_.is_dropped(id); }
   // The error for a session without a keyspace.
   Error missing() const;
   // Whether this name or number is that of the session's keyspace.
@@ -62,6 +68,7 @@ class Keyspaces {
   Membership& membership_;
   const Metadata& metadata_;
   const QuorumHealth& health_;
+  const VersionGate& version_;
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
   Handlers::Factory place_;

@@ -25,7 +25,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
       settings(changes),
       value_limit(deps.runtime.options(), settings),
-      keyspaces(membership, metadata, health, changes) {
+      keyspaces(membership, metadata, health, version, changes) {
   define_client_limit(settings, deps.sessions.memory(), deps.runtime.options().memory_budget);
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/cluster/meta.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
@@ -26,15 +27,19 @@ bool Registration::begin_attempt(bool replica_registered) {
 KeyspaceTable Registration::first_keyspaces() const {
   KeyspaceTable table;
   table.version = 1;
+  const auto fast = *parse_keyspace("fast", {"leaderless"}, membership_.nodes().size());
   for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
     auto database = runtime_.options().main;
     database.name = database_name(number);
+    if (number > 0 && !KVORUM_MUTANT(kShardedDatabases)) {  // `partitions` applies only to `main`
+      database.partitions = database.leaderless() ? fast.partitions : 1;
+    }
     if (database.leaderless() && runtime_.options().bootstrap_settings.contains("n")) {
       keep_replica_count(database, membership_.nodes());
     }
     table.add(std::move(database));
   }
-  table.add(*parse_keyspace("fast", {"leaderless"}, membership_.nodes().size()));
+  table.add(fast);
   return table;
 }
 

@@ -47,6 +47,9 @@ bool is_divisible(const Keyspace& keyspace, const Command& command) {
   if (!is_transaction(command.op)) {
     return key_stride(command.op) != 0;
   }
+  if (keyspace.atomic_transactions && !KVORUM_MUTANT(kDividedTransaction)) {
+    return false;
+  }
   const bool watches = !command.args[0].empty();
   return !watches && each_command(command, [&](const Command& inner) {
     return key_stride(inner.op) != 0 || fits_one_part(keyspace, inner);

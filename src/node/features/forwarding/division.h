@@ -12,7 +12,7 @@
 
 namespace kvorum::node {
 
-// Whether scope=partition can divide a command whose keys are in several partitions.
+// Whether a command whose keys are in several partitions can be divided, unless scope=keyspace.
 bool is_divisible(const Keyspace& keyspace, const Command& command);
 
 // The error for the whole command, if the recorded reply of one of its parts is an error.

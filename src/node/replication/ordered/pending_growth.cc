@@ -26,25 +26,6 @@ ByteView stored_key_of(const Command& one) {
 
 }  // namespace
 
-// A script takes its memory while the leader evaluates it.
-bool may_return_data(const Command& one) {
-  return one.op == Op::kCall  ? !is_script(one) && !cmd::spec_of(one).has(cmd::kShortReply)
-         : one.op == Op::kSet ? one.has(kReturnOld)
-                              : one.op == Op::kGetDel || one.op == Op::kGetEx || !is_write(one.op);
-}
-
-bool stores_other_keys(const Command& one) {
-  if (one.op != Op::kCall || one.args.size() < 2) {
-    return false;
-  }
-  using enum cmd::Growth;
-  const auto& spec = cmd::spec_of(one);
-  const auto growth = spec.behavior.growth;
-  // The moves of lists and sets take only one element.
-  return growth == kCopy || growth == kAllSources || growth == kLargestSource || growth == kBitOp ||
-         growth == kSort || (growth == kMove && spec.group == cmd::Group::kGeneric);
-}
-
 std::size_t PendingGrowth::add_commands(const Command& write, const kv::Table* table) {
   std::erase_if(additions_, [this](const Addition& addition) {
     return outbox_.empty() || addition.seq <= outbox_.done();

@@ -6,16 +6,15 @@
 #include <cstdint>
 #include <vector>
 
+#include "kv/commands/transaction_size.h"
 #include "kv/storage/table.h"
 #include "model/command.h"
 #include "node/base/outbox.h"
 
 namespace kvorum::node {
 
-// Whether the reply of this command, which may be a part of a write, can contain stored data.
-bool may_return_data(const Command& one);
-// Whether it stores the data of other keys, as RENAME and SUNIONSTORE do.
-bool stores_other_keys(const Command& one);
+using kv::may_return_data;
+using kv::stores_other_keys;
 
 class PendingGrowth {
  public:

@@ -1,5 +1,6 @@
-// Replicas cannot undo a transaction that they apply, so the leader must evaluate one in which a
-// command may meet the memory limit (kv/commands/memory_limit.h).
+// Chooses the transactions that the leader evaluates because of their size. Replicas refuse one
+// whose estimate exceeds the memory limit (kv/commands/transaction_size.h), whereas an evaluation
+// measures the real need, and can be undone.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +17,8 @@ enum class TableAccess : std::uint8_t {
   kLoading,  // the table is empty until the load ends
 };
 
-// Assumes that most commands use all data of their keys, so it errs towards true.
-bool may_fail_in_part(const Command& transaction, const kv::Table& table, TableAccess access,
-                      const PendingGrowth& pending);
+// True from half the limit on, because this node may not have applied all earlier writes.
+bool may_reach_limit(const Command& transaction, const kv::Table& table, TableAccess access,
+                     const PendingGrowth& pending);
 
 }  // namespace kvorum::node

@@ -53,7 +53,7 @@ TEST_F(PartitionScopeTest, EverythingElseStaysInOnePartition) {
   EXPECT_THAT(plain(origin).ask("RENAME a b"), testing::EndsWith("{user1}:b"));
   EXPECT_EQ(cluster->ask(origin, "DBSIZE"), "0");
   EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main scope=x"),
-              HasSubstr("use keyspace or partition"));
+              HasSubstr("use keyspace, transaction or partition"));
   EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE CREATE x leaderless scope=partition"),
               HasSubstr("not a valid option"));
 }

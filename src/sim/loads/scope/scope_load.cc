@@ -291,6 +291,12 @@ void ScopeLoad::check() {
   expect_cross_slot({{"MSETNX", one, "1", two, "1"}});
   expect_cross_slot({{"EVAL", "return 1", "2", one, two}});
   expect_cross_slot({{"WATCH", one}, {"MULTI"}, write, {"EXEC"}});
+  // A cluster whose version has not risen refuses this scope.
+  const Caller::Args alter{"KV.KEYSPACE", "ALTER", kScopedKeyspace, "scope=transaction"};
+  if (!caller_.await_last(caller_.any_node(random_), {alter}).is_error()) {
+    caller_.insist(target, {"MGET", one, two});
+    expect_cross_slot({{"MULTI"}, {"DEL", one}, {"DEL", two}, {"EXEC"}});
+  }
   caller_.insist(target, {"KV.KEYSPACE", "ALTER", kScopedKeyspace, "scope=keyspace"});
   expect_cross_slot({write});
   expect_cross_slot({{"MGET", one, two}});
