@@ -98,7 +98,7 @@ until_says hello 7001 get greeting
 : the backup timer is off, and its service makes a backup
 test "$(systemctl is-enabled kvorum-backup.timer)" = disabled
 systemctl start kvorum-backup.service
-kvorum backup --verify /var/lib/kvorum-backup/*day.backup
+kvorum backup --verify /var/lib/kvorum-backup/kvorum-*.backup
 
 : a node with damaged data fails instead of restarting forever
 systemctl stop kvorum

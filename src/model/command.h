@@ -191,8 +191,10 @@ enum CommandFlag : std::int32_t {
   // A kCall that puts popped elements back, from cluster version 22 on. If it creates its key, the
   // key's deadline is number2, in log time.
   kRestoresDeadline = 1 << 21,
+  // RESTORE, and a script for its calls, from cluster version 22 on.
+  kRestoresAllVersions = 1 << 22,
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 22,
+  kFirstUnknownFlag = 1 << 23,
 };
 
 // The highest that the maximum size of a value can be set to.

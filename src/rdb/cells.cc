@@ -100,8 +100,8 @@ Cell CellReader::next_of_listpack() {
   return integer(first < 0xf4 ? first - 0xef : 8);
 }
 
-// A listpack repeats each cell's size behind it, 7 bits per byte, the highest first. Redis 7.0
-// adds a leading zero to a size whose bits are all set.
+// A listpack repeats each cell's size behind it, 7 bits per byte, the highest first. Most releases
+// add a leading zero to a size whose bits are all set.
 void CellReader::skip_back_length(std::size_t cell_bytes) {
   if (cells_.rest().starts_with('\0')) {
     cells_.take(1);

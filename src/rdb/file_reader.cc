@@ -20,15 +20,9 @@ Result<unsigned> read_version(ByteView file) {
       file.starts_with(magic) && file.size() >= kSignatureBytes
           ? parse_number<unsigned>(file.substr(magic.size(), kSignatureBytes - magic.size()))
           : std::nullopt;
-  if (!version) {
+  if (!version || *version == 0) {
     return fail(ErrorCode::kFormat, "this is not an RDB file{}",
                 file.empty() ? ": it is empty" : "");
-  }
-  if (!is_known_version(*version)) {
-    return fail(
-        ErrorCode::kFormat,
-        "RDB version {} is not supported; the newest are {} (Redis 8.10) and {} (Valkey 9.1)",
-        *version, kNewestRedisVersion, kValkeyVersion);
   }
   return *version;
 }
@@ -76,6 +70,7 @@ class FileReader {
     in_.take(kSignatureBytes);
     for (auto type = in_.fixed<Opcode>(); in_.ok() && type != Opcode::kEnd;
          type = in_.fixed<Opcode>()) {
+      record_offset_ = offset() - 1;
       read_record(type);
     }
     const Footer footer{offset(),
@@ -98,6 +93,11 @@ class FileReader {
 
   std::unexpected<Error> explained_error() const {
     const auto& error = in_.error();
+    if (unknown_type_) {
+      return fail(ErrorCode::kFormat,
+                  "the file has RDB version {}, and its record type {} at byte {} is unknown",
+                  key_.value.version, static_cast<unsigned>(*unknown_type_), record_offset_);
+    }
     if (in_.is_truncated()) {
       return fail(error.code, "the file is truncated or damaged: it ends in a record, at byte {}{}",
                   file_.size(), failed_key_);
@@ -148,8 +148,20 @@ class FileReader {
       case Opcode::kPreviewLibrary:
         return read_preview_library();
       case Opcode::kKeyMetadata:
-        return key_.value.version == kValkeyVersion ? skip_slot_migration() : skip_key_metadata();
+        return is_valkey(key_.value.version) ? skip_slot_migration() : skip_key_metadata();
+      case Opcode::kNoEvict:
+        if (!has_bitmaps(key_.value.version)) {
+          return read_key(static_cast<Encoding>(type));
+        }
+        attributes_ = "NO-EVICT attributes";
+        return;
       case Opcode::kHashTemplate:
+        if (is_valkey(key_.value.version)) {
+          // Valkey sends these only to a replica that asks for them.
+          return in_.stop({ErrorCode::kFormat,
+                           "record type 242 is a replicated command of Valkey, which kvorum cannot "
+                           "apply inside a snapshot"});
+        }
         return has_hash_templates(key_.value.version) ? read_template()
                                                       : read_key(static_cast<Encoding>(type));
       case Opcode::kModuleData:
@@ -197,13 +209,20 @@ class FileReader {
 
   void skip_key_metadata() {
     for (auto classes = in_.length(); classes > 0 && in_.ok(); --classes) {
-      has_metadata_ = true;
+      attributes_ = "the metadata entries of modules";
       in_.take(4);  // the name and version of the class
       skip_module_fields(in_);
     }
   }
 
   void read_key(Encoding encoding) {
+    // A new type may be an opcode, which no key follows.
+    const auto last =
+        is_valkey(key_.value.version) ? Encoding::kValkeyPathHash : Encoding::kSetWithTtls;
+    if (is_later_version(key_.value.version) && encoding > last) {
+      unknown_type_ = encoding;
+      return in_.stop({ErrorCode::kFormat, {}});
+    }
     key_.name = in_.string(name_);
     if (!in_.ok()) {
       return;
@@ -215,8 +234,8 @@ class FileReader {
     if (key_.info.kind == Kind::kStream) {
       key_.info.unsupported.clear();  // the visitor can use read_producers()
     }
-    if (std::exchange(has_metadata_, false) && key_.info.unsupported.empty()) {
-      key_.info.unsupported = "the metadata entries of modules";
+    if (const auto attributes = std::exchange(attributes_, {}); key_.info.unsupported.empty()) {
+      key_.info.unsupported = attributes;
     }
     if (!in_.ok()) {
       failed_key_ = fmt::format(", in key {} of database {}", shown(key_.name), key_.database);
@@ -233,8 +252,10 @@ class FileReader {
   const FileVisitor& visitor_;
   HashTemplates templates_;
   Key key_;
-  bool has_metadata_ = false;  // for the next key
-  std::string failed_key_;     // the part of an error message that names it
+  std::size_t record_offset_ = 0;
+  std::optional<Encoding> unknown_type_;
+  ByteView attributes_;     // of the next key, which kvorum cannot hold
+  std::string failed_key_;  // the part of an error message that names it
   Bytes name_;
   Bytes value_;
 };

@@ -8,16 +8,19 @@
 namespace kvorum::rdb {
 
 // Redis and Valkey share the versions up to 11. Valkey's own begin at 80.
-inline constexpr unsigned kNewestRedisVersion = 15;
+// A later version than these is read as far as its record types are known.
+inline constexpr unsigned kNewestRedisVersion = 17;
 inline constexpr unsigned kValkeyVersion = 80;
+inline constexpr unsigned kNewestValkeyVersion = 81;
 
-constexpr bool is_known_version(unsigned version, unsigned newest = kNewestRedisVersion) {
-  return (version >= 1 && version <= newest) || version == kValkeyVersion;
+constexpr bool is_valkey(unsigned version) { return version >= kValkeyVersion; }
+constexpr bool is_later_version(unsigned version) {
+  return version > (is_valkey(version) ? kNewestValkeyVersion : kNewestRedisVersion);
 }
-
-constexpr bool has_hash_templates(unsigned version) {
-  return version >= 15 && version != kValkeyVersion;
-}
+constexpr bool has_hash_templates(unsigned version) { return version >= 15 && !is_valkey(version); }
+// Bitmaps, the TTLs of set members, and NO-EVICT.
+constexpr bool has_bitmaps(unsigned version) { return version >= 16 && !is_valkey(version); }
+constexpr bool has_path_hashes(unsigned version) { return version > kValkeyVersion; }
 
 // The byte before a key, or at the start of a payload.
 enum class Encoding : std::uint8_t {
@@ -43,6 +46,7 @@ enum class Encoding : std::uint8_t {
   kStreamWithActiveTimes = 21,
   kValkeyHashWithTtls = 22,  // in Redis, the preview of kHashWithTtls
   kPreviewHashListpackWithTtls = 23,
+  kValkeyPathHash = 23,
   kHashWithTtls = 24,
   kHashListpackWithTtls = 25,
   kStreamWithProducers = 26,
@@ -53,13 +57,17 @@ enum class Encoding : std::uint8_t {
   kHashListpackOfTemplate = 30,
   kHashWithNames = 31,
   kHashOfTemplate = 32,
+  kBitmap = 33,
+  kSetListpackWithTtls = 34,
+  kSetWithTtls = 35,
 };
 
 // The records of a file that are not keys.
 enum class Opcode : std::uint8_t {
   kEnterpriseIdleTime = 107,
-  kHashTemplate = 242,
-  kKeyMetadata = 243,  // in Valkey, a slot migration in progress
+  kNoEvict = 241,
+  kHashTemplate = 242,  // in Valkey, a replicated command
+  kKeyMetadata = 243,   // in Valkey, a slot migration in progress
   kSlotSizes = 244,
   kLibrary = 245,
   kPreviewLibrary = 246,

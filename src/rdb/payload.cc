@@ -21,8 +21,7 @@ struct PayloadBody {
   ByteView bytes;
 };
 
-std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero,
-                                        unsigned newest_version) {
+std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero, Versions versions) {
   constexpr auto kFooterBytes = sizeof(std::uint16_t) + sizeof(std::uint64_t);
   if (payload.size() < kFooterBytes) {
     return std::nullopt;
@@ -32,7 +31,9 @@ std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero,
   const auto summed = payload.substr(0, payload.size() - sizeof(std::uint64_t));
   const auto sum = footer.fixed<std::uint64_t>();
   const bool has_sum = sum != 0 || zero == ZeroChecksum::kRefuse;
-  if (!is_known_version(version, newest_version) || (has_sum && sum != payload_checksum(summed))) {
+  const bool is_accepted =
+      version != 0 && (versions == Versions::kAll || version <= 14 || version == kValkeyVersion);
+  if (!is_accepted || (has_sum && sum != payload_checksum(summed))) {
     return std::nullopt;
   }
   return PayloadBody{version, payload.substr(0, payload.size() - kFooterBytes)};
@@ -40,9 +41,8 @@ std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero,
 
 }  // namespace
 
-std::optional<EncodedValue> open_payload(ByteView payload, ZeroChecksum zero,
-                                         unsigned newest_version) {
-  const auto body = checked_body(payload, zero, newest_version);
+std::optional<EncodedValue> open_payload(ByteView payload, ZeroChecksum zero, Versions versions) {
+  const auto body = checked_body(payload, zero, versions);
   if (!body || body->bytes.empty()) {
     return std::nullopt;
   }
@@ -62,7 +62,7 @@ Bytes library_payload(const std::vector<ByteView>& texts) {
 }
 
 Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t max_text_bytes) {
-  const auto body = checked_body(payload, ZeroChecksum::kRefuse, kNewestRestoredVersion);
+  const auto body = checked_body(payload, ZeroChecksum::kRefuse, Versions::kAll);
   if (!body) {
     return fail(ErrorCode::kGeneric, "payload version or checksum are wrong");
   }

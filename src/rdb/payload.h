@@ -12,13 +12,14 @@ namespace kvorum::rdb {
 // For Redis 8.8, the checksum 0 means that there is none.
 enum class ZeroChecksum : std::uint8_t { kRefuse, kAccept };
 
-// All replicas must agree on what RESTORE accepts, so this can rise only with the cluster version.
-inline constexpr unsigned kNewestRestoredVersion = 14;
+// Before cluster version 22, RESTORE accepted only the RDB versions up to 14, and 80.
+enum class Versions : std::uint8_t { kOfOldRestore, kAll };
 
-// Empty if the checksum is wrong or the version is unknown.
+// Empty if the checksum is wrong or the version is not accepted. All replicas must agree on what
+// RESTORE accepts, so it can read a further encoding only from a new cluster version on.
 std::optional<EncodedValue> open_payload(ByteView payload,
                                          ZeroChecksum zero = ZeroChecksum::kRefuse,
-                                         unsigned newest_version = kNewestRestoredVersion);
+                                         Versions versions = Versions::kAll);
 
 // Completes a payload that has its encoding and value, with the oldest version that fits.
 void seal_payload(Bytes& payload);

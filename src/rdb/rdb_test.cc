@@ -188,7 +188,7 @@ TEST(Rdb, AStreamIsReadAsItWasWritten) {
   EXPECT_EQ(consumer.pending.at(0).deliveries, 2U);
 }
 
-TEST(Rdb, BothFormsOfABackLengthAreReadAndTheShorterIsWritten) {
+TEST(Rdb, BothFormsOfABackLengthAreReadAndTheLongerIsWritten) {
   const Bytes text(16378, 'w');
   const auto cell = "\xf0\xfa\x3f\0\0"s + text;
   for (const auto& back_length : {"\x7f\xff"s, "\0\xff\xff"s}) {
@@ -198,7 +198,11 @@ TEST(Rdb, BothFormsOfABackLengthAreReadAndTheShorterIsWritten) {
   StreamWriter writer(out, Encoding::kStreamWithCounters);
   writer.add({1, 1}, std::vector<ByteView>{"f", text});
   writer.finish({});
-  EXPECT_THAT(out, HasSubstr(cell + "\x7f\xff"));
+  EXPECT_THAT(out, HasSubstr(cell + "\0\xff\xff"s));
+  for (const std::size_t size : {16'378, 2'097'146, 268'435'450}) {
+    EXPECT_FALSE(has_portable_cell(size));
+    EXPECT_TRUE(has_portable_cell(size - 1) && has_portable_cell(size + 1));
+  }
 }
 
 TEST(Rdb, ReleasedPendingEntriesGetTheUnnamedConsumer) {
@@ -238,7 +242,6 @@ TEST(Rdb, DeadlinesAndDatabasesApplyToTheKeysThatFollow) {
   EXPECT_EQ(keys_of(file_of(records)), "0/a/2000 3/b/0 ");
   EXPECT_EQ(keys_of(file_of(records, "VALKEY080") + Bytes(kDelimiterBytes, 'f')),
             "0/a/2000 3/b/0 ");
-  EXPECT_THAT(keys_of(file_of(records, "REDIS0016")), HasSubstr("version 16 is not supported"));
   EXPECT_THAT(keys_of(file_of(records) + "*1\r\n"), HasSubstr("4 bytes follow"));
 }
 
@@ -295,6 +298,49 @@ TEST(Rdb, RecordsOfOneServerOnlyAreSkipped) {
   EXPECT_EQ(keys_of(file_of("\xf3\3job\1\5\7" + key, "VALKEY080")), "0/k/0 ");
 }
 
+TEST(Rdb, ALaterVersionIsReadUpToItsFirstUnknownRecord) {
+  const auto key = "\0\1k\1v"s;
+  for (const auto* signature : {"REDIS0017", "REDIS0018", "VALKEY081", "VALKEY082"}) {
+    EXPECT_EQ(keys_of(file_of(key, signature)), "0/k/0 ") << signature;
+  }
+  for (const auto* signature : {"REDIS0018", "VALKEY082"}) {
+    EXPECT_THAT(keys_of(file_of(key + "\xf0", signature)),
+                HasSubstr("record type 240 at byte 14 is unknown"));
+  }
+  EXPECT_EQ(keys_of(file_of("\xf1" + key, "REDIS0017")), "0/k/0 ");
+  EXPECT_EQ(keys_of(file_of("\xf2\7\1\1f" + key, "REDIS0018")), "0/k/0 ");
+  EXPECT_THAT(keys_of(file_of("\xf2*1\r\n$4\r\nPING\r\n", "VALKEY081")),
+              HasSubstr("242 is a replicated command"));
+}
+
+TEST(Rdb, MemberTtlsAndPathHashesAreNamed) {
+  const Bytes earliest(8, '\1');
+  EXPECT_EQ(decoded(Encoding::kSetWithTtls, earliest + "\2\0\1x\1\1y"s, 17),
+            "x y the TTLs of set members");
+  EXPECT_EQ(decoded(Encoding::kSetListpackWithTtls, earliest + listpack(2, "\x81x\2\5\1"), 17),
+            "x the TTLs of set members");
+  EXPECT_EQ(decoded(Encoding::kValkeyPathHash, "\1\1p\1\1f\1v", 81), "the path hash type");
+  EXPECT_THAT(decoded(Encoding::kValkeyPathHash, "\1\1p\1\1f\1v", 80), HasSubstr("23 is unknown"));
+}
+
+TEST(Rdb, ACompressedBitmapBecomesAString) {
+  const auto bitmap = [](std::uint64_t size, const Bytes& bucket) {
+    Bytes out;
+    put_length(out, size);
+    return decoded(Encoding::kBitmap, out + string_of('\1' + Bytes(11, '\0') + bucket), 17);
+  };
+  const auto without_runs = "\x3a\x30\0\0\1\0\0\0\0\0"s;
+  const auto offset = "\x10\0\0\0"s;
+  const auto array = without_runs + "\1\0"s + offset + "\1\0\x0f\0"s;
+  EXPECT_EQ(bitmap(3, array), "\x40\1\0 "s);
+  EXPECT_THAT(bitmap(1, array), HasSubstr("a bitmap is malformed"));
+  EXPECT_THAT(bitmap(3, array.substr(0, array.size() - 1)), HasSubstr("a bitmap is malformed"));
+  EXPECT_EQ(bitmap(3, "\x3b\x30\0\0\1\0\0\x0d\0\1\0\4\0\x0d\0"s), "\x0f\xff\xc0 ");
+  EXPECT_EQ(bitmap(8192, without_runs + "\xff\x1f" + offset + Bytes(8192, '\1')),
+            Bytes(8192, '\x80') + ' ');
+  EXPECT_EQ(bitmap(std::uint64_t{1} << 40, array), "bitmaps above 512 MB");
+}
+
 TEST(Rdb, APreviewLibraryGetsItsFirstLine) {
   Bytes code;
   EXPECT_TRUE(read_file(file_of("\xf6\3lib\3LUA\1\4text\6return"), {},
@@ -327,7 +373,7 @@ TEST(Rdb, OnlyALeadingPropertyIsAnOmission) {
   }
 }
 
-TEST(Rdb, APayloadNeedsItsChecksumAndAKnownVersion) {
+TEST(Rdb, APayloadNeedsItsChecksum) {
   auto payload = '\0' + string_of("v");
   auto newer = payload + "\x0f\0"s;
   seal_payload(payload);
@@ -337,7 +383,8 @@ TEST(Rdb, APayloadNeedsItsChecksumAndAKnownVersion) {
   Checksum checksum;
   checksum.add(newer);
   put_fixed(newer, checksum.value());
-  EXPECT_FALSE(open_payload(newer));
+  EXPECT_TRUE(open_payload(newer));
+  EXPECT_FALSE(open_payload(newer, ZeroChecksum::kRefuse, Versions::kOfOldRestore));
 }
 
 }  // namespace

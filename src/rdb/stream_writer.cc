@@ -15,6 +15,11 @@ namespace {
 constexpr std::int64_t kMaxNodeEntries = 100;
 constexpr std::size_t kMaxNodeBytes = 4096;
 
+// For these sizes of a cell, the size behind it has a leading zero.
+bool has_padded_back_length(std::size_t size) {
+  return size == (1U << 14) - 1 || size == (1U << 21) - 1 || size == (1U << 28) - 1;
+}
+
 void put_id(Bytes& out, EntryId id) {
   put_length(out, id.ms);
   put_length(out, id.seq);
@@ -56,11 +61,15 @@ void StreamWriter::Cells::add(ByteView text) {
   end_cell(begin);
 }
 
-// Redis 8 and Valkey expect this shortest form of the size. Redis 7.0 expects one more byte for
-// the sizes 2^14 - 1 and 2^21 - 1, and no form suits both.
+bool has_portable_cell(std::size_t string_bytes) {
+  constexpr std::size_t kLongStringHeaderBytes = 5;
+  return !has_padded_back_length(string_bytes + kLongStringHeaderBytes);
+}
+
 void StreamWriter::Cells::end_cell(std::size_t begin) {
   const auto size = bytes.size() - begin;
-  const auto groups = (static_cast<int>(std::bit_width(size)) + 6) / 7;
+  const auto groups =
+      (static_cast<int>(std::bit_width(size)) + 6) / 7 + (has_padded_back_length(size) ? 1 : 0);
   for (auto group = groups - 1; group >= 0; --group) {
     bytes += static_cast<char>((size >> 7 * group & 0x7f) | (group == groups - 1 ? 0 : 0x80));
   }

@@ -10,6 +10,12 @@
 
 namespace kvorum::rdb {
 
+// Whether all servers can read a field or value of that size. For three sizes, these releases
+// expect another form than all others, and no form suits both.
+bool has_portable_cell(std::size_t string_bytes);
+inline constexpr ByteView kReleasesWithShortCells =
+    "Redis 8.8.0 to 8.8.4 and 8.10.0 to 8.10.3, and Valkey 9.1.0 to 9.1.2";
+
 class StreamWriter {
  public:
   // The encoding is kStreamWithCounters or kStreamWithActiveTimes.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "rdb/bitmap.h"
 #include "rdb/cells.h"
 #include "rdb/stream_reader.h"
 
@@ -26,10 +27,12 @@ class ValueReader {
   ValueInfo read(Encoding encoding, unsigned version) && {
     // Redis and Valkey assign the numbers from 22 on independently.
     const bool is_own = encoding < Encoding::kValkeyHashWithTtls ||
-                        (encoding == Encoding::kValkeyHashWithTtls) == (version == kValkeyVersion);
+                        (encoding == Encoding::kValkeyHashWithTtls) == is_valkey(version);
     const bool is_read =
         (is_own && (read_plain(encoding) || read_packed(encoding) || read_other(encoding))) ||
         (has_hash_templates(version) && read_templated(encoding)) ||
+        (has_bitmaps(version) && read_bitmap_or_set(encoding)) ||
+        (has_path_hashes(version) && encoding == Encoding::kValkeyPathHash && skip_path_hash()) ||
         (in_.accepts_obsolete() && read_obsolete(encoding, version));
     if (!is_read) {
       in_.stop({ErrorCode::kFormat,
@@ -39,7 +42,7 @@ class ValueReader {
   }
 
  private:
-  // These five return false if the encoding is not one of theirs.
+  // These six return false if the encoding is not one of theirs.
   bool read_plain(Encoding encoding) {
     switch (encoding) {
       case Encoding::kList:
@@ -142,6 +145,71 @@ class ValueReader {
     }
   }
 
+  bool read_bitmap_or_set(Encoding encoding) {
+    switch (encoding) {
+      case Encoding::kBitmap:
+        read_bitmap();
+        return true;
+      case Encoding::kSetListpackWithTtls:
+        info_.kind = Kind::kSet;
+        in_.fixed<std::int64_t>();  // the earliest deadline
+        for (CellReader cells(in_, Layout::kListpack); cells.has_more();) {
+          const auto member = cells.next();
+          emit_member(member.text(), cells.next_number() != 0);
+        }
+        return true;
+      case Encoding::kSetWithTtls:
+        in_.fixed<std::int64_t>();
+        return repeat(Kind::kSet, [this] {
+          const bool has_ttl = in_.length() != 0;
+          emit_member(in_.string(name_), has_ttl);
+        });
+      default:
+        return false;
+    }
+  }
+
+  void emit_member(ByteView member, bool has_ttl) {
+    if (has_ttl && info_.unsupported.empty()) {
+      info_.unsupported = "the TTLs of set members";
+    }
+    emit({member});
+  }
+
+  // A compressed bitmap becomes a string.
+  void read_bitmap() {
+    constexpr std::uint64_t kMaxStringBytes = std::uint64_t{512} << 20;
+    const auto size = in_.length();
+    if (size > kMaxStringBytes) {
+      in_.skip_string();
+      info_.kind = Kind::kForeign;
+      info_.unsupported = "bitmaps above 512 MB";
+      return;
+    }
+    const auto compressed = in_.string(value_);
+    info_.elements = 1;
+    in_.count(info_, size);
+    if (!in_.ok()) {
+      return;
+    }
+    if (!expand_bitmap(compressed, size, visitor_.on_item ? &name_ : nullptr)) {
+      in_.reject("a bitmap is malformed");
+    } else if (visitor_.on_item) {
+      visitor_.on_item({name_});
+    }
+  }
+
+  bool skip_path_hash() {
+    info_.unsupported = "the path hash type";
+    return repeat(Kind::kForeign, [this] {
+      in_.skip_string();  // the path
+      for (auto fields = in_.length(); fields > 0 && in_.ok(); --fields) {
+        in_.skip_string();
+        in_.skip_string();
+      }
+    });
+  }
+
   bool read_obsolete(Encoding encoding, unsigned version) {
     // In older versions, the numbers of the previews can only be those of a fork's own types.
     constexpr unsigned kPreviewVersion = 12;
@@ -158,7 +226,7 @@ class ValueReader {
           emit({in_.string(name_), in_.string(value_), 0, deadline});
         });
       case Encoding::kPreviewHashListpackWithTtls:
-        return version != kValkeyVersion && read_cells(Kind::kHash, Layout::kListpack, true);
+        return !is_valkey(version) && read_cells(Kind::kHash, Layout::kListpack, true);
       default:
         return false;
     }

@@ -102,7 +102,8 @@ terminationGracePeriodSeconds: 604800
 backup:
   enabled: false
   schedule: "0 3 * * *"
-  # The number of backups to keep. The volume needs room for one more.
+  # The number of backups to keep. The newest of an earlier day stays too, so the volume needs
+  # room for two more.
   keep: 7
   # Without a claim of your own, the chart creates one, which outlives the release.
   existingClaim: ""

@@ -20,8 +20,9 @@ class App;
 namespace kvorum::app {
 
 struct TargetFlags {
-  StartOptions cluster;  // `data` is a node's directory if `config` is given
+  StartOptions cluster;  // `data` is a node's directory if `config` or `peers` is given
   std::string config;
+  std::string peers;
   std::uint32_t node = 0;
   std::vector<std::string> partitions;  // KEYSPACE=COUNT
 };
@@ -42,9 +43,11 @@ class RestoreTarget {
   void print_next_steps() const;
 
  private:
-  bool is_one_node() const { return !flags_.config.empty(); }
+  bool is_one_node() const { return !flags_.config.empty() || !flags_.peers.empty(); }
+  // Numbers the nodes as `kvorum server --peers` does, and finds this one.
+  Result<ClusterConfig> config_of_peers(const node::BackupHeader& header);
   Result<void> open(const node::BackupHeader& header);
-  Result<ClusterConfig> choose_config(const node::BackupHeader& header) const;
+  Result<ClusterConfig> choose_config(const node::BackupHeader& header);
   std::map<NodeId, std::filesystem::path> directories() const;
   Result<void> open_store(NodeId node, const std::filesystem::path& directory);
 

@@ -181,8 +181,7 @@ void Replayer::send(Arguments request, Arguments command) {
 // Writes the value like one of a snapshot, so that it can have any size and its field TTLs are
 // postponed. The translation has already postponed the key's TTL. False if the payload is invalid.
 bool Replayer::restore(Arguments request, Arguments command) {
-  const auto value = request.size() >= 4 ? rdb::open_payload(request[3], rdb::ZeroChecksum::kAccept,
-                                                             rdb::kNewestRedisVersion)
+  const auto value = request.size() >= 4 ? rdb::open_payload(request[3], rdb::ZeroChecksum::kAccept)
                                          : std::nullopt;
   if (!value) {
     return false;

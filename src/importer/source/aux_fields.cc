@@ -11,7 +11,7 @@ AuxField classify_aux_field(ByteView name, ByteView value) {
   static const auto kWithoutData = split_words(
       "aof-base aof-preamble ctime lua redis-bits redis-ver repl-id repl-offset repl-stream-db "
       "cluster-asm-task used-mem slot-info valkey-ver df-ver keydb-subexpire-when mvcc-tstamp "
-      "repl-masters "
+      "repl-masters lp-backlen-fixed cluster-slot-states "
       "big-ram-overhead big-used-data big-used-disk big-used-ram bigdb-disk-keys bigdb-ram-keys");
   if (name == "keydb-subexpire-key") {
     return AuxField::kMemberTtl;

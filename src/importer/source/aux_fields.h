@@ -13,7 +13,7 @@ enum class AuxField : std::uint8_t {
   kMemberTtl,  // KeyDB: names a member of the preceding key that has its own TTL
   kSearch,     // Dragonfly: the definition of a search index
   kWarning,    // kvorum: the export may be incomplete
-  kUnknown,
+  kUnknown,    // gets a note, because new releases add fields
 };
 
 AuxField classify_aux_field(ByteView name, ByteView value);

@@ -36,6 +36,9 @@ Result<Dataset> Dataset::check(std::vector<Part> parts, const DatabaseMap& mappi
       return fail(checked.error().code, "{}: {}", part.name, checked.error().detail);
     }
   }
+  for (const auto& name : dataset.summary_.unknown_fields) {
+    console.print(fmt::format("note: the auxiliary field {} is unknown, and is ignored", name));
+  }
   std::ranges::sort(hashes);
   for (std::size_t i = 1; i < hashes.size(); ++i) {
     if (hashes[i] == hashes[i - 1]) {
@@ -86,6 +89,9 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             } else if (name.starts_with(rdb::kOmittedFeedProperty)) {
               summary_.omitted_feeds.insert(
                   printable(name.substr(rdb::kOmittedFeedProperty.size())));
+            } else if (name != node::kRdbTagProperty &&
+                       classify_aux_field(name, value) == AuxField::kUnknown) {
+              summary_.unknown_fields.insert(shown(name));
             }
           },
       .on_rest = [&](ByteView rest) { part.commands_offset = file.size() - rest.size(); }};
@@ -231,9 +237,6 @@ class Dataset::Pass {
       on_omission_(fmt::format("the {} {}", name, shown(value)), "kvorum has no search indexes");
     } else if (kind == AuxField::kWarning) {
       on_omission_("keys that " + part_->name + " may lack", Bytes(value));
-    } else if (kind == AuxField::kUnknown) {
-      on_omission_(fmt::format("the auxiliary field {} in {}", shown(name), part_->name),
-                   "it is unknown, and may hold data");
     }
   }
 

@@ -39,7 +39,8 @@ class Dataset {
     std::uint64_t commands = 0;                 // the writes that follow them
     bool has_relative_ttls = false;             // in the replication stream
     bool is_aof_base = false;
-    std::set<std::string> omitted_feeds;  // that an export or a converted backup names
+    std::set<std::string> omitted_feeds;   // that an export or a converted backup names
+    std::set<std::string> unknown_fields;  // the names of auxiliary fields
   };
 
   // Gets what the parts have and read() leaves out.

@@ -11,6 +11,7 @@
 #include "kv/storage/stored_row.h"
 #include "kv/storage/stream.h"
 #include "kv/types/descriptor.h"
+#include "rdb/stream_writer.h"
 #include "rdb/writer.h"
 
 namespace kvorum::kv {
@@ -67,7 +68,26 @@ Result<void> return_to_key(store::RowCursor& cursor, ByteView position) {
                                                     : malformed_key(position.substr(kRowKeyHead));
 }
 
+// The size of a field or value that some servers cannot read, or 0.
+std::size_t unportable_size(const Stream& stream) {
+  std::size_t found = 0;
+  stream.each({0, stream.size()}, [&found](const StreamEntry& entry) {
+    Reader fields(entry.fields);
+    for (auto left = fields.varint(); left > 0 && fields.ok(); --left) {
+      const auto size = fields.bytes().size();
+      found = rdb::has_portable_cell(size) ? found : size;
+    }
+  });
+  return found;
+}
+
 void put_stream_omissions(ByteView key, const Stream& stream, Bytes& out) {
+  if (const auto size = unportable_size(stream); size != 0) {
+    rdb::put_property(out, fmt::format("{}a portable form of stream {}: its field or value of {} "
+                                       "bytes crashes {}. Other releases read it",
+                                       rdb::kOmittedDetailProperty, shown(key), size,
+                                       rdb::kReleasesWithShortCells));
+  }
   if (stream.has_messages() || stream.idempotency_limits() != IdempotencyLimits()) {
     rdb::put_property(out, rdb::kWarningProperty,
                       fmt::format("stream {} has XADD IDMP message IDs or XCFGSET limits, which "

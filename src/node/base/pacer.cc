@@ -83,14 +83,20 @@ Instant Pacer::ready_at(NodeId receiver) const {
 }
 
 std::size_t Pacer::chunk_bytes(NodeId receiver, std::size_t limit) const {
-  return is_paced(receiver) ? std::min(std::max(credit(receiver), kSmallChunkBytes), limit) : limit;
+  const auto least = receiver == kBackup ? kBackupChunkBytes : kSmallChunkBytes;
+  return is_paced(receiver) ? std::min(std::max(credit(receiver), least), limit) : limit;
 }
 
 void Pacer::on_chunk(NodeId receiver, std::size_t bytes, Instant now) {
   const Duration pause =
       kPause * static_cast<std::int64_t>(bytes) / static_cast<std::int64_t>(kSmallChunkBytes);
-  auto& state = receivers_[receiver];
-  state.ready_at = now + std::min(pause, kLongestTransferPause) * slowdown(receiver);
+  const auto [found, is_first] = receivers_.try_emplace(receiver);
+  auto& state = found->second;
+  auto wait = std::min(pause, kLongestTransferPause) * slowdown(receiver);
+  if (receiver == kBackup && !is_first) {
+    wait = std::clamp<Duration>(now - state.ready_at, {}, wait);
+  }
+  state.ready_at = now + wait;
   sample_until_ = now + kReceiverIdleTimeout;
   const auto paid = std::min(state.credit, bytes);
   state.credit -= paid;

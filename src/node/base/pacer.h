@@ -16,13 +16,16 @@ namespace kvorum::node {
 
 // Each receiver has its own rate. A peer receives at least kCatchUpFactor times the bytes that are
 // appended to the logs meanwhile, or half of that while it is slowed down, so pacing never keeps it
-// from catching up.
+// from catching up. A backup pauses at most as long as its last chunk took, so it works for at
+// least half of the time.
 class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
   static constexpr NodeId kRewrite{UINT32_MAX};
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
   static constexpr Duration kPause = 2ms;  // for each kSmallChunkBytes
+  // A backup reads on another thread, so larger chunks cost the event loop little.
+  static constexpr std::size_t kBackupChunkBytes = 4 * kSmallChunkBytes;
   static constexpr std::size_t kCatchUpFactor = 4;
   static constexpr std::int64_t kBusyEvents = 20;   // requests and log writes in one interval
   static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()

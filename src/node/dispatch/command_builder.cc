@@ -14,6 +14,8 @@
 namespace kvorum::node {
 namespace {
 
+constexpr FeatureVersion kAllRdbVersionsSince(22);
+
 bool claims_entries(const Command& command) {
   const auto call = static_cast<Call>(command.number);
   return command.op == Op::kCall && (call == Call::xclaim || call == Call::xautoclaim);
@@ -81,7 +83,12 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kAsk && static_cast<Call>(command.number) == Call::object) {
     command.flags |= kChecksIdleTime;
   }
-  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore) {
+  const bool restores =
+      command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore;
+  if ((restores || is_script(command)) && version_.allows(kAllRdbVersionsSince)) {
+    command.flags |= kRestoresAllVersions;
+  }
+  if (restores) {
     command.flags |= kv::kOptionalChecksum;
     kv::mark_sparse_restore(command);
   }

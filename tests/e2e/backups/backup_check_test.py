@@ -141,7 +141,19 @@ class ShortFiles(ClusterTest):
         self.assertEqual(self.run_job(*job), (1, [b"old"] * 7))
         self.node.content = whole
         code, files = self.run_job(*job)
-        self.assertEqual((code, files.count(whole), len(files)), (0, 1, 7))
+        self.assertEqual((code, files.count(whole), len(files)), (0, 1, 8))
+
+    def test_repeated_jobs_keep_the_backups_of_earlier_days(self):
+        self.node.content = whole = self.piped("backup", self.cluster.port(1)).stdout
+        days = [b"%d" % day for day in range(1, 9)]
+        for day in days:
+            (self.folder / f"kvorum-2001010{day.decode()}T030000Z.backup").write_bytes(day)
+        (self.folder / "Monday.backup").write_text("old")
+        for runs in (1, 2):
+            self.assertEqual(self.run_job(PACKAGING / "daily-backup", self.folder / "absent.toml"),
+                             (0, days[2:] + [whole] * runs))
+        job = (PACKAGING / "helm/kvorum/files/backup.sh", "127.0.0.1", self.folder, "2")
+        self.assertEqual(self.run_job(*job), (0, [b"8", whole, whole]))
 
     def test_the_chart_deletes_old_backups_only_after_a_new_one_passes(self):
         whole = self.piped("backup", self.cluster.port(1)).stdout

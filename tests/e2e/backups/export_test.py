@@ -99,15 +99,20 @@ class Export(ClusterTest):
                 self.assertIn(omission, run("export", file, "-p", port, check=False).stderr)
                 log = pathlib.Path(self.cluster.data, "node1.log")
                 before = log.read_text().count(f"Not exported: {omission}")
-                done = subprocess.run(command, capture_output=True, check=False)
+                done = subprocess.run(command, capture_output=True, text=True, check=False)
                 self.assertEqual(done.returncode, 1)
-                redis = Redis(self, snapshot=file)
-                redis.ask("SELECT", database)
-                self.assertEqual(redis.ask("EXISTS", "k"), 1)
+                self.assertIn(f"Not exported: {omission}", done.stderr)
                 wait_for(lambda: log.read_text().count(f"Not exported: {omission}") > before,
                          "the reason in the log")
                 self.kvorum.ask("DEL", "k")
                 subprocess.run(command, capture_output=True, check=True)
+
+        # An omission after the first 4 MiB leaves a file that loads.
+        send_all(self.kvorum, [("SELECT", 0), ("SET", "long", bytes(5 << 20)),
+                               ("SELECT", 5), ("SET", "k", "v", "TAG", 7)])
+        self.assertEqual(subprocess.run(command, capture_output=True, check=False).returncode, 1)
+        self.assertEqual(Redis(self, snapshot=file).ask("STRLEN", "long"), 5 << 20)
+        self.kvorum.ask("DEL", "k")
 
         before = file.read_bytes()
         send_all(self.kvorum, [("SELECT", 0), ("KV.FEED", "CREATE", "changes")])

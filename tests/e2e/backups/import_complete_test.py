@@ -73,15 +73,14 @@ class Files(CompleteTest):
         self.file.write_bytes(rdb_file(harmless))
         self.expect(0, "no differences", self.file, "--verify")
         self.file.write_bytes(rdb_file(aux_field("new-header", "1") + harmless))
-        self.expect(1, "the auxiliary field new-header", self.file, "--replace")
+        self.expect(0, "note: the auxiliary field new-header", self.file, "--replace")
         for record, text in (
                 (module_record("ft_index0", b"\2\1"), "the data of the module ft_index0"),
                 (module_record("ft_index0", b"\2\0\5\1x"), "the data of the module ft_index0"),
                 (aux_field("keydb-subexpire-key", "m") + aux_field("keydb-subexpire-when", "9"),
                  "key k: the TTLs of its members"),
                 (aux_field("search-index", "idx"), "the search-index idx"),
-                (aux_field("%kvorum-warning", "node 3 was down"), "may lack: node 3 was down"),
-                (aux_field("other-fork", "x"), "the auxiliary field other-fork")):
+                (aux_field("%kvorum-warning", "node 3 was down"), "may lack: node 3 was down")):
             self.file.write_bytes(rdb_file(harmless + record))
             self.assertIn("1 item listed", self.expect(1, text, self.file, "--replace").stderr)
             self.assertEqual(self.kvorum.ask("GET", "k"), "v")

@@ -136,7 +136,7 @@ class Snapshots(ImportTest):
         intact = redis.save().read_bytes()
         for content, text in ((intact[:-20], "truncated"), (b"", "it is empty"),
                               (intact.replace(b"no name", b"no game"), "checksum does not match"),
-                              (b"REDIS0099" + intact[9:], "version 99 is not supported"),
+                              (b"REDIS0018\xf0" + intact[9:], "record type 240 at byte 9"),
                               (intact + b"junk", "is malformed"),
                               (rdb_file(b"\0\1k\1v\x63\1x"), "key x of database 0: record type")):
             self.file.write_bytes(content)

@@ -142,7 +142,7 @@ class Backups(AddressTest):
         subprocess.run([DAILY_BACKUP, self.path("cluster.toml")], check=True, env={
             "PATH": path, "STATE_DIRECTORY": self.dir, "KVORUM_OPTIONS": "--bind 127.0.0.2",
             "KVORUM_BACKUP_OPTIONS": f"-p {self.port(1)} --config {self.path('cluster.toml')}"})
-        self.assertEqual(len(list(pathlib.Path(self.dir).glob("*day.backup"))), 1)
+        self.assertEqual(len(list(pathlib.Path(self.dir).glob("kvorum-*.backup"))), 1)
 
 
 class Causes(AddressTest):

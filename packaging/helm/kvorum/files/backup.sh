@@ -1,12 +1,15 @@
 #!/bin/sh
-# backup.sh HOST DIRECTORY KEEP: takes a backup, and then deletes all but the newest KEEP.
+# backup.sh HOST DIRECTORY KEEP: takes a backup, and then deletes all but the newest KEEP,
+# and the newest of an earlier day.
 set -eu
 cd "$2"
 
 # Left by jobs that were killed. A job that is still running keeps writing to its file.
 find . -maxdepth 1 -name 'kvorum-*.backup.partial-*' -mmin +60 -delete
 
-new=kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup
+while new=kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup && [ -e "$new" ]; do
+  sleep 1
+done
 status=0
 kvorum backup -h "$1" --out "$new" || status=$?
 
@@ -16,5 +19,9 @@ if [ -e "$new" ] || [ -e "$new.incomplete" ]; then
 fi
 [ "$status" = 0 ] || exit "$status"
 
+# Repeated runs after a mistake must not displace every backup from before it.
+earlier=$(printf '%s\n' kvorum-[0-9]*T*Z.backup | awk -v today="${new%T*}" '$0 < today' | tail -n 1)
+
 # The new one stays even if a wrong clock has given others later names.
-printf '%s\n' kvorum-*.backup | grep -vxF "$new" | head -n "-$(($3 - 1))" | xargs -r rm -v
+printf '%s\n' kvorum-*.backup | grep -vxF "$new" | head -n "-$(($3 - 1))" |
+  grep -vxF "$earlier" | xargs -r rm -v

@@ -58,7 +58,10 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
   const auto limit_kb = step.command.memory_limit_kb;
   const auto limit = limit_kb != 0 ? std::size_t{limit_kb} << 10 : kMaxPayloadBytes;
   const auto info = rdb::read_value(value, {.max_value_bytes = limit});
-  if (!info) {
+  if (!info && info.error().code == ErrorCode::kFormat && rdb::is_later_version(value.version)) {
+    refuse(step, fmt::format("the payload has RDB version {}, and its {}", value.version,
+                             info.error().detail));
+  } else if (!info) {
     const bool names_setting = !legacy::omits_memory_setting(step.command);
     info.error().code == ErrorCode::kTooLong
         ? step.reply.error(over_memory_limit(limit, names_setting))
@@ -87,9 +90,11 @@ std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView paylo
   }
   const auto zero =
       step.command.has(kOptionalChecksum) ? rdb::ZeroChecksum::kAccept : rdb::ZeroChecksum::kRefuse;
+  const auto versions =
+      step.command.has(kRestoresAllVersions) ? rdb::Versions::kAll : rdb::Versions::kOfOldRestore;
   if (const auto value = legacy::lacks_rdb_payloads(step.command)
                              ? std::nullopt
-                             : rdb::open_payload(payload, zero)) {
+                             : rdb::open_payload(payload, zero, versions)) {
     return decode_rdb_payload(step, *value);
   }
   refuse(step, "DUMP payload version or checksum are wrong");

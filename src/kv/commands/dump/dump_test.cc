@@ -70,6 +70,22 @@ TEST_F(DumpTest, EntriesOfVersion5KnowOnlyTheLegacyFormat) {
   }
 }
 
+TEST_F(DumpTest, LaterRdbVersionsNeedTheFlagOfVersion22) {
+  const auto of_version_18 = [](const Bytes& value) {
+    auto payload = value + "\x12\0"s;
+    rdb::Checksum checksum;
+    checksum.add(payload);
+    put_fixed(payload, checksum.value());
+    return payload;
+  };
+  const auto payload = of_version_18("\0\1v"s);
+  EXPECT_EQ(restore(payload), "-ERR DUMP payload version or checksum are wrong");
+  EXPECT_EQ(restore(payload, kCurrent | kRestoresAllVersions), "+OK");
+  EXPECT_EQ(restore(of_version_18("\x63\1v"), kCurrent | kRestoresAllVersions),
+            "-ERR the payload has RDB version 18, and its record type 99 is unknown");
+  EXPECT_EQ(run("GET copy"), "\"v\"");
+}
+
 TEST_F(DumpTest, AnInvalidValueChangesNothing) {
   run("SADD copy old");
   const auto score = "\0\0\0\0\0\0\0\0"s;

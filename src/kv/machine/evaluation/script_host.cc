@@ -360,6 +360,9 @@ Result<void> ScriptHost::prepare(Command& command) {
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
     mark_sparse_restore(command);
+    if (static_cast<Call>(command.number) == Call::restore) {
+      command.flags |= command_.flags & kRestoresAllVersions;
+    }
     if (static_cast<Call>(command.number) == Call::object) {
       command.flags |= kChecksIdleTime;
     }

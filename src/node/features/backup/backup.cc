@@ -13,6 +13,9 @@
 namespace kvorum::node {
 namespace {
 
+// SYNC can reply with an error only before the file's first byte, so it reads this much first.
+constexpr std::size_t kHeldBackBytes = std::size_t{4} << 20;
+
 // For a job without a cursor, the disk would open one on newer data.
 std::shared_ptr<store::RowCursor> take_cursor(CapturedPartition& captured) {
   CHECK(captured.cursor != nullptr, "the cursor of the cut is in use or closed");
@@ -39,8 +42,23 @@ Result<std::optional<Bytes>> Backup::next_piece() {
   auto piece = make_piece();
   if (piece && *piece) {
     pacer.on_chunk(Pacer::kBackup, (*piece)->size(), now);
+    if (format_ == Format::kRdb && !requested_.reads_omissions && held_back_) {
+      return hold_back(**piece);
+    }
   }
   return piece;
+}
+
+Result<std::optional<Bytes>> Backup::hold_back(ByteView piece) {
+  if (!completeness_) {
+    return std::unexpected(completeness_.error());
+  }
+  held_back_->append(piece);
+  if (piece.empty() || held_back_->size() >= kHeldBackBytes) {
+    return std::exchange(held_back_, std::nullopt);
+  }
+  deps_.runtime.yield(conn_);
+  return std::nullopt;
 }
 
 Result<std::optional<Bytes>> Backup::make_piece() {

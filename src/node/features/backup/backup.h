@@ -48,6 +48,7 @@ class Backup {
   enum class Phase : std::uint8_t { kCutting, kProbing, kOrdered, kLeaderless, kEnded };
 
   Result<std::optional<Bytes>> make_piece();
+  Result<std::optional<Bytes>> hold_back(ByteView piece);
   Result<void> begin_file();
   Result<void> probe();
   Result<void> check_omissions(ByteView records) const;
@@ -74,8 +75,9 @@ class Backup {
   std::optional<LeaderlessCopy> leaderless_;
   BackupEncoder encoder_;
   Bytes piece_;
-  std::optional<PartitionId> begun_;  // the last partition whose first frame is written
-  std::optional<CursorJob> read_;     // to be sent to the disk
+  std::optional<Bytes> held_back_ = Bytes();  // the start of the file, until it is sent
+  std::optional<PartitionId> begun_;          // the last partition whose first frame is written
+  std::optional<CursorJob> read_;             // to be sent to the disk
   bool reading_ = false;
   bool has_woken_ = false;  // for the outcome of the cut
 

@@ -19,6 +19,7 @@ constexpr Duration kFirstMarkerPause = 250ms;  // doubles with each attempt
 constexpr Duration kAttemptInterval = 1s;
 constexpr Duration kCutTimeout = 20s;
 constexpr Duration kMinCheckpointWait = 1500ms;
+constexpr Duration kMaxCheckpointWait = 30s;
 constexpr Duration kCheckpointPoll = 10ms;
 
 // Under heavy writes, a checkpoint can be as large as its partition, up to a limit
@@ -35,6 +36,7 @@ Duration safe_part(Duration pause) { return pause / 5 * 4; }
 
 BackupCut::BackupCut(const Deps& deps)
     : deps_(deps),
+      started_(deps.runtime.now().mono),
       deadline_(deps.runtime.now().mono + kCutTimeout),
       retry_at_(deps.runtime.now().mono) {
   timer_.set(retry_at_);
@@ -51,10 +53,8 @@ void BackupCut::drain(Output& out) {
 
 void BackupCut::advance(Output& out) {
   if (!outcome_ && marker_.id == 0 && deps_.runtime.now().mono >= retry_at_) {
-    if (should_wait_for_checkpoints()) {
-      for (const auto& [id, partition] : deps_.partitions) {
-        partition->hurry_running_checkpoint();
-      }
+    if (hurry_checkpoints()) {
+      deadline_ = std::max(deadline_, deps_.runtime.now().mono + kCutTimeout / 2);
       retry_at_ = deps_.runtime.now().mono + kCheckpointPoll;
     } else {
       begin_attempt();
@@ -92,14 +92,21 @@ Duration BackupCut::timeout() const {
 }
 
 // A partition with a checkpoint in progress would have to wait at its marker until that is written.
-bool BackupCut::should_wait_for_checkpoints() const {
-  const auto waited = deps_.runtime.now().mono - (deadline_ - kCutTimeout);
-  return std::ranges::any_of(deps_.partitions, [waited](const auto& one) {
-    const auto& partition = *one.second;
-    return partition.checkpointer().has_writer() &&
-           waited < std::min(kMinCheckpointWait + time_to_checkpoint(partition.logical_bytes()),
-                             kCutTimeout / 2);
-  });
+// Returns whether to wait for them. A node rewrites one partition at a time, so their sizes add up.
+bool BackupCut::hurry_checkpoints() {
+  std::uint64_t bytes = 0;
+  for (const auto& [id, partition] : deps_.partitions) {
+    bytes += partition->logical_bytes();
+  }
+  if (deps_.runtime.now().mono - started_ >=
+      std::min(kMinCheckpointWait + time_to_checkpoint(bytes), kMaxCheckpointWait)) {
+    return false;
+  }
+  bool is_writing = false;
+  for (const auto& [id, partition] : deps_.partitions) {
+    is_writing = partition->prepare_backup() || is_writing;
+  }
+  return is_writing;
 }
 
 // A marker travels to its leader, from there to a majority, and back: the safe part of the pause

@@ -54,7 +54,7 @@ class BackupCut {
   void advance(Output& out);
   Instant next_deadline() const;
   Duration timeout() const;
-  bool should_wait_for_checkpoints() const;
+  bool hurry_checkpoints();
   Duration first_pause() const;
   void begin_attempt();
   void check_markers();
@@ -68,6 +68,7 @@ class BackupCut {
 
   Deps deps_;
   Timer timer_{deps_.runtime.timers()};
+  Instant started_;
   Instant deadline_;
   Instant retry_at_;
   std::optional<Result<void>> outcome_;

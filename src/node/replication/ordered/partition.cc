@@ -124,12 +124,6 @@ void Partition::request_checkpoint() {
   wake();
 }
 
-void Partition::hurry_running_checkpoint() {
-  if (auto* const writer = checkpointer_.writer()) {
-    writer->hurry();
-  }
-}
-
 void Partition::log_marker(const BackupMarker& marker) {
   marker_ = marker;
   wake();
@@ -579,7 +573,9 @@ void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
     checkpointer_.hurry(now.mono);
   }
   if (integrity_.quarantined()) {
-    hurry_running_checkpoint();
+    if (auto* const writer = checkpointer_.writer()) {
+      writer->hurry();
+    }
   }
   if (integrity_.repair(*state_.machine, checkpointer_.has_writer(), applier_.backlog(), out, batch,
                         now.mono)) {

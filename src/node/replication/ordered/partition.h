@@ -154,7 +154,7 @@ class Partition {
   std::optional<Instant> progress_of(ConnId owner);
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
   void request_checkpoint();
-  void hurry_running_checkpoint();
+  bool prepare_backup() { return checkpointer_.prepare_backup(); }
   // Runs the action when the current task has ended, before the next evaluation starts. A periodic
   // check would miss that moment. Replaces a waiting action of the same kind.
   void when_idle(IdleAction kind, std::function<void()> action) {

@@ -121,12 +121,10 @@ TEST_F(Rewrites, ARequestedCheckpointAbandonsOne) {
   EXPECT_EQ(kv::reload(*node().store, {}).digest(), machine().digest());
 }
 
-TEST_F(Rewrites, ABackupDoesNotWaitForOne) {
+TEST_F(Rewrites, ABackupLetsOneFinish) {
   begin_rewrite();
   cluster_.send(id_, cluster_.connect(id_), {"KV.BACKUP", "START"});
-  // Its checkpoint has begun, and so the partition goes on, before ten more keys could be copied.
-  EXPECT_TRUE(cluster_.run_until([&] { return machine().dirty_bytes() == 0; }, 10ms));
-  expect_abandoned();
+  EXPECT_TRUE(cluster_.run_until([&] { return stored().generation == copy_; }, 1s));
   expect_all_stored();
 }
 

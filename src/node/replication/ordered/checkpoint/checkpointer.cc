@@ -107,6 +107,20 @@ void Checkpointer::allow_rewrites(bool on) {
   }
 }
 
+bool Checkpointer::prepare_backup() {
+  if (writer_) {
+    writer_->hurry();
+  } else if (rewrite_.is_active()) {
+    rewrite_.hurry();
+  } else if (allows_rewrites_ && policy_.can_rewrite() &&
+             policy_.next_step(true) == RewriteStep::kRewrite) {
+    timer_.set(runtime_.now().mono);
+  } else {
+    return false;
+  }
+  return true;
+}
+
 // Returns whether the checkpoint that is due is skipped for a rewrite, which begins now or later.
 bool Checkpointer::prefers_rewrite(Now now) {
   if (!allows_rewrites_ || needs_checkpoint_ || !policy_.can_rewrite()) {

@@ -61,6 +61,9 @@ class Checkpointer {
   }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
+  // Hurries the running checkpoint or rewrite, or begins a rewrite that is worthwhile. Returns
+  // whether a backup should wait for that: its own checkpoint would copy all changes in memory.
+  bool prepare_backup();
   // Whether checkpoints have a digest from now on. If the last one differs in that, the next is
   // written even without changes.
   void store_digests(bool on) { stores_digests_ = on; }

@@ -104,6 +104,19 @@ TEST_F(TransferQueueTest, APeerOutrunsTheWritesAndABackupDoesNot) {
   EXPECT_EQ(runtime.pacer().ready_at(Pacer::kBackup), now().mono + Pacer::kPause);
 }
 
+TEST_F(TransferQueueTest, ABackupOnALateNodePausesOnlyAsLongAsItsChunkTook) {
+  auto& pacer = runtime.pacer();
+  for (int interval = 0; interval < 4; ++interval) {
+    pacer.on_timer_delay(2 * Pacer::kLateDelay);
+    make_busy();
+  }
+  ASSERT_EQ(pacer.worst_slowdown(), Pacer::kMaxSlowdown);
+  pacer.on_chunk(Pacer::kBackup, Pacer::kBackupChunkBytes, now().mono);
+  const auto read_at = pacer.ready_at(Pacer::kBackup) + 3ms;
+  pacer.on_chunk(Pacer::kBackup, Pacer::kBackupChunkBytes, read_at);
+  EXPECT_EQ(pacer.ready_at(Pacer::kBackup), read_at + 3ms);
+}
+
 TEST_F(TransferQueueTest, AnOversizedChunkIsPaidForWithTimeOrWithCredit) {
   constexpr auto kExcess = 16 * Pacer::kSmallChunkBytes;
   make_busy();

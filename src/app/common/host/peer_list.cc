@@ -1,4 +1,4 @@
-#include "app/server/peer_list.h"
+#include "app/common/host/peer_list.h"
 
 #include <unistd.h>
 
