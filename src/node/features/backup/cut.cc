@@ -36,7 +36,7 @@ Duration safe_part(Duration pause) { return pause / 5 * 4; }
 
 BackupCut::BackupCut(const Deps& deps)
     : deps_(deps),
-      started_(deps.runtime.now().mono),
+      created_(deps.runtime.now().mono),
       deadline_(deps.runtime.now().mono + kCutTimeout),
       retry_at_(deps.runtime.now().mono) {
   timer_.set(retry_at_);
@@ -98,7 +98,7 @@ bool BackupCut::hurry_checkpoints() {
   for (const auto& [id, partition] : deps_.partitions) {
     bytes += partition->logical_bytes();
   }
-  if (deps_.runtime.now().mono - started_ >=
+  if (deps_.runtime.now().mono - created_ >=
       std::min(kMinCheckpointWait + time_to_checkpoint(bytes), kMaxCheckpointWait)) {
     return false;
   }

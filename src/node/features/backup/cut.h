@@ -68,7 +68,7 @@ class BackupCut {
 
   Deps deps_;
   Timer timer_{deps_.runtime.timers()};
-  Instant started_;
+  Instant created_;
   Instant deadline_;
   Instant retry_at_;
   std::optional<Result<void>> outcome_;
