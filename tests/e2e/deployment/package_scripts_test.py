@@ -70,6 +70,21 @@ class PackageScripts(ServersTest):
                              (variables, settings, message))
         self.assertEqual(self.upgrade(NETWORK, version="0.9.0"), "")
 
+    def test_the_environment_file_is_read_as_systemd_reads_it(self):
+        for variables, is_refused in (
+                ('KVORUM_OPTIONS="--zone eu \\\n  --bind 0.0.0.0"', True),
+                ("KVORUM_OPTIONS=--zone eu \\\n  --bind 0.0.0.0", True),
+                ("KVORUM_OPTIONS='--zone eu\n  --bind 0.0.0.0'", True),
+                ('KVORUM_OPTIONS="--zone eu " \'--bind 0.0.0.0\'', True),
+                ("KVORUM_OPTIONS=--zone eu # --bind 0.0.0.0", True),
+                ('KVORUM_OPTIONS="--bind \\"127.0.0.1\\""', False),
+                (f'{NETWORK}\nNOTE="a\nKVORUM_REQUIREPASS=b\n"', True),
+                (f"{NETWORK}\n; KVORUM_REQUIREPASS=a\nexport KVORUM_REQUIREPASS=b", True),
+                (f"{NETWORK}\nKVORUM_REQUIREPASS=a\nKVORUM_REQUIREPASS=", True),
+                (f"{NETWORK}\r\n  KVORUM_PROTECTED_MODE = fal\\se \r", False),
+                ("KVORUM_PROTECTED_MODE=false # private network", True)):
+            self.assertEqual(self.upgrade(variables) != "", is_refused, variables)
+
     def test_otherwise_the_running_node_does(self):
         self.assertIn("does not answer", self.upgrade(NETWORK))
         self.start(1)
