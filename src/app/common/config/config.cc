@@ -345,21 +345,49 @@ bool is_redis_directive(std::string_view text, std::string_view line) {
          !value.starts_with('=') && !text.contains("[[node]]");
 }
 
+bool is_toml(std::string_view line) {
+  try {
+    std::istringstream stream(std::string(line) + '\n');
+    return toml::parse(stream, "line").is_table();
+  } catch (const std::exception&) {
+    return false;
+  }
+}
+
 // Why the line is no TOML: the usual slips in our words, the others in the parser's.
 std::string explain(std::string_view line, const std::string& what) {
+  if (line.starts_with("[node]")) {
+    return "each node must begin with [[node]]";
+  }
+  if (is_toml(line)) {  // its value is fine, but its key may be repeated
+    return first_line(what);
+  }
   const auto code = line.substr(0, line.find('#'));  // without its comment
   const auto equals = std::min(code.find('='), code.size());
+  const auto key = without_blanks(line.substr(0, equals));
   const auto value = without_blanks(code.substr(equals).substr(equals < code.size() ? 1 : 0));
-  if (line.starts_with("requirepass")) {
-    return "a string needs quotes";  // and a password is not for the screen
+  if (value.starts_with('"') && line.contains('\\')) {
+    return "a backslash in double quotes begins an escape: double it, or use single quotes";
+  }
+  if (value.starts_with('"') || value.starts_with('\'')) {
+    return "a string must end with its closing quote, and only a comment may follow";
+  }
+  if (line.starts_with("requirepass")) {  // a password is not for the screen
+    return key == "requirepass" ? "a string needs quotes" : "requirepass needs = before its value";
+  }
+  if (value.empty()) {
+    return equals < code.size() ? fmt::format("{} has no value", key) : first_line(what);
+  }
+  if (const auto on = parse_switch(value); on && value.size() > 1) {
+    return fmt::format("a switch is true or false: {} = {}", key, *on);
   }
   const auto is_letter = [](char c) { return lower(c) >= 'a' && lower(c) <= 'z'; };
-  const bool has_unit = parse_duration(value) || (parse_size(value) && is_letter(value.back()));
-  if (has_unit || (!value.empty() && is_letter(value.front()))) {
-    return fmt::format("a string needs quotes: {} = \"{}\"", without_blanks(line.substr(0, equals)),
-                       value);
+  const bool is_text = std::ranges::any_of(value, is_letter) || value.contains('/') ||
+                       value.contains(':') || std::ranges::count(value, '.') > 1;
+  if (is_text && !value.starts_with('[') && !value.starts_with('{')) {
+    return fmt::format("a string needs quotes: {} = \"{}\"", key, value);
   }
-  return line.starts_with("[node]") ? "each node must begin with [[node]]" : first_line(what);
+  return first_line(what);
 }
 
 }  // namespace

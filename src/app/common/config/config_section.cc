@@ -67,8 +67,15 @@ std::optional<std::int64_t> Section::read_number(const char* key, std::int64_t l
   if (number && *number >= least && *number <= most) {
     return number;
   }
-  complain({key}, number ? fmt::format("{} must be from {} to {}", key, least, most)
-                         : fmt::format("{} must be a whole number", key));
+  const auto text = string_of(key).value_or("");
+  const bool is_digits = !text.empty() && text.find_first_not_of("0123456789") == text.npos;
+  if (is_digits && !variable(key)) {
+    complain({key}, fmt::format("{} must be a whole number, without quotes", key));
+  } else if (number || is_digits) {
+    complain({key}, fmt::format("{} must be from {} to {}", key, least, most));
+  } else {
+    complain({key}, fmt::format("{} must be a whole number", key));
+  }
   return std::nullopt;
 }
 
@@ -105,6 +112,8 @@ std::optional<std::int64_t> Section::read_size(const char* key, std::int64_t lea
 void Section::text(const char* key, std::string& out) {
   if (auto value = string_of(key); value && !value->empty()) {
     out = std::move(*value);
+  } else if (value && find(key) != nullptr) {
+    complain({key}, fmt::format("{} is empty: give it a value, or remove the line", key));
   } else if (find(key) != nullptr) {
     complain({key}, fmt::format("{} must be a quoted string", key));
   }
@@ -128,7 +137,9 @@ void Section::flag(const char* key, bool& out) {
     on = value->as_boolean();
   }
   if (!on.has_value()) {
-    return complain({key}, fmt::format("{} must be true or false", key));
+    const bool is_quoted = !variable(key) && string_of(key).has_value();
+    return complain(
+        {key}, fmt::format("{} must be true or false{}", key, is_quoted ? ", without quotes" : ""));
   }
   out = *on;
 }
@@ -147,8 +158,11 @@ void Section::texts(const char* key, std::vector<std::string>& out) {
     return complain({key}, wrong);
   }
   for (const auto& one : value->as_array()) {
-    if (!one.is_string() || toml::get<std::string>(one).empty()) {
+    if (!one.is_string()) {
       return complain({key}, wrong);
+    }
+    if (toml::get<std::string>(one).empty()) {
+      return complain({key}, fmt::format("{} contains an empty string", key));
     }
     out.push_back(toml::get<std::string>(one));
   }
