@@ -23,6 +23,8 @@ CORNER_SEEDS = 150  # tried before the default seeds
 SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",  # their suites
             "node-test": "Founders.*:*.TwoZones*:CompleteReplicas.*:Redundancy.*AdvisesNoRecovery:"
                          "TransactionSize.*:KeyspaceLayout.*:"
+                         "Credentials.AnUnseen*:UsersOfNodes.APasswordCloses*:FixedSettings.*:"
+                         "DroppedKeyspaceTest.ItsNumber*:"
                          "*Rewrites.*:HostChangeTest.WritesAvoid*"
                          ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
             "store-test": "Staged.*:ReplacedData.*"}

@@ -80,6 +80,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.cluster_is_automatic = config.cluster_is_automatic;
   options.password = config.password;
   options.login_passwords = login_passwords();
+  options.plain_user = flags.plain_user;
   options.password_needs = password_needs(config, flags.bind_addresses());
   options.on_network = serves_network(config, flags.bind_addresses());
   options.peers_on_network = !is_loopback(flags.bind_peers);

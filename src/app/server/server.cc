@@ -39,6 +39,7 @@
 #include "base/address.h"
 #include "client/endpoint.h"
 #include "net/descriptor_limit.h"
+#include "node/base/cluster/stored_settings.h"
 #include "node/base/resources/memory_plan.h"
 
 namespace kvorum::app {
@@ -163,6 +164,10 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     return complain(
         kBadInput,
         "a memory budget needs --store rocks, because values above the budget are kept on disk");
+  }
+  if (config->store == "mem" && is_data_directory(flags.data)) {
+    const auto present = fmt::format("store = rocks, with data in {}", flags.data);
+    return complain(kFailed, node::refuse_changed_setting("store", "mem", present).detail);
   }
   auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
   found = found ? with_port_variables(*found, flags.environment) : found;

@@ -54,6 +54,8 @@ void add_listener_flags(CLI::App* server, ServerFlags& flags) {
   accept_bracketed_hosts(server, {"--host", "--bind", "--bind-peers", "--bind-http"});
   server->add_option("--unix-socket", flags.unix_socket,
                      "Also serve Redis clients on this Unix socket");
+  server->add_option("--plain-user", flags.plain_user,
+                     "Serve memcached and three-byte clients as this user, without its password");
 }
 
 void add_join_flags(CLI::App* server, JoinFlags& flags) {

@@ -28,6 +28,7 @@ struct ServerFlags {
   Announcement announced;  // parsed from `announce`
   std::string zone;
   std::string unix_socket;
+  std::string plain_user;
   std::vector<std::string> http_origins;
   std::string store;      // empty: as the configuration says
   std::string log_level;  // empty: as the configuration says

@@ -121,7 +121,7 @@ inline const char* conditions_word(const Keyspace& keyspace) {
 
 struct KeyspaceTable {
   std::uint64_t version = 0;  // rises with each change; 0: there is none yet
-  KeyspaceId next_id;
+  KeyspaceId next_id;  // above the number of every dropped keyspace
   PartitionId next_partition{1};
   std::vector<Keyspace> keyspaces;  // ascending by id
   // In the same key, so that no keyspace is ever created on a node that has been removed.

@@ -43,8 +43,8 @@ struct ProcessFigures {
 // How a connection becomes that of a user.
 enum class Door : std::uint8_t {
   kLogin,     // by AUTH
-  kLocal,     // its protocol knows no passwords; it comes from this machine, so it is `default`
-  kNetwork,   // the same from elsewhere: refused once there are users
+  kLocal,     // its protocol knows no passwords; it comes from this machine or has a certificate
+  kNetwork,   // the same from elsewhere
   kSentinel,  // by AUTH, on the Sentinel port
   kCluster,   // by AUTH, on the Cluster port
 };
@@ -127,6 +127,7 @@ struct Options {
   Level read_level;      // that connections begin with
   std::string password;  // `requirepass`, as access::hash_password() gives it; empty: none
   std::vector<Bytes> login_passwords;  // further hashes that an empty node tries on its peers
+  std::string plain_user;              // of the protocols without passwords; empty: none
   PasswordNeeds password_needs;
   bool on_network = false;  // other machines may reach its ports for clients, without a certificate
   bool peers_use_passwords = true;  // false: TLS or a secret is required

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "kv/machine/machine.h"
 #include "model/cluster/meta.h"
+#include "node/base/auth/cluster_password.h"
 #include "node/base/cluster/membership.h"
 #include "node/replication/leaderless/stored_records.h"
 #include "sim/engine/chance.h"
@@ -76,6 +77,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   if (from.password_ms > 0) {
     options.password = simulated_password(seed % kSimulatedPasswords);
     options.password_needs.peers = true;
+    options.plain_user = "default";  // the clients skip the login
     for (std::uint64_t number = 0; number < kSimulatedPasswords; ++number) {
       options.login_passwords.push_back(simulated_password(number));
     }
@@ -153,6 +155,10 @@ void Server::start() {
   const auto identity = node::identify(*store_, kCluster, id_, incarnation_);
   CHECK(identity.has_value(), "a store in memory cannot refuse an identity");
   auto options = node_options(options_, id_, *identity, chances_.boots.next());
+  // A new directory would refuse a password that its cluster has never had.
+  if (options_.password_ms > 0 && !node::read_password_setting(*store_).value_or(std::nullopt)) {
+    options.password = simulated_password(0);
+  }
   if (lists_alone_) {
     options.members = {id_};
   }

@@ -5,6 +5,7 @@
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 import unittest
 
@@ -69,6 +70,17 @@ class ProtectedMode(DefaultsTest):
                         "--data", self.path("node2"), "--bind", "0.0.0.0", **login)
             self.expect_refusal(2, "without a password")
         self.assertNotIn(str(self.port(2)), str(self.ask(1, "KV.MEMBERS")))
+
+    def test_a_password_closes_the_memcached_port_until_it_has_a_user(self):
+        self.configure(ONE_NODE)
+        port = self.port(1) + 3000
+        for flags, reply in (((), b"--plain-user"), (("--plain-user", "default"), b"VALUE k")):
+            self.start(1, "--memcached", str(port), *flags, KVORUM_REQUIREPASS="secret")
+            wait_for(lambda: self.ask_as("secret", 1, "SET", "k", "v"), "a write")
+            with socket.create_connection(("127.0.0.1", port), 10) as client:
+                client.sendall(b"get k\r\n")
+                self.assertIn(reply, client.makefile("rb").readline())
+            self.stop(1)
 
     def test_a_restore_applies_the_new_password_after_acl_changes(self):
         self.configure(ONE_NODE)
@@ -162,6 +174,8 @@ class BootstrapSettings(DefaultsTest):
                 ("LEVEL", "causal", "create a new cluster"),
                 ("PARTITIONS", "5", "create a new cluster"),
                 ("CONFLICT", "siblings", "create a new cluster"),
+                ("STORE", "mem", "has store = rocks"),
+                ("MAX_VALUE_BYTES", "1000", "has max_value_bytes = 16777216"),
                 ("DATABASES", "3", "KV.KEYSPACE CREATE"),
                 ("DURABILITY", "fsync", "KV.KEYSPACE ALTER main durability=fsync")):
             self.start(1, **self.FIRST | {f"KVORUM_{name}": value})

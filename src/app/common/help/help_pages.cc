@@ -125,7 +125,7 @@ constexpr FlagLabel kHelpSections[] = {
     {"kvorum server", "Resources", "--store --memory-budget --io-threads"},
     {"kvorum server", "Listeners",
      "--memcached --three-byte --sentinel --redis-cluster --probe-port --bind --bind-peers "
-     "--bind-http --announce --unix-socket --http-origin"},
+     "--bind-http --announce --unix-socket --plain-user --http-origin"},
     {"kvorum server", "The keyspace main", kMainFlags},
     {"kvorum server", "Link delays", "--links --unit"},
     {"kvorum cluster start", "Clients",
@@ -163,7 +163,7 @@ constexpr FlagLabel kValueNames[] = {
     {"", "HOST:PORT", "--join --feed"},
     {"", "ADDRESS", "--announce"},
     {"", "LIST", "--peers --zones"},
-    {"", "NAME", "--zone"},
+    {"", "NAME", "--zone --plain-user"},
     {"", "URL", "--url --target"},
     {"", "ORIGIN", "--http-origin"},
     {"", "ID", "--node --without"},

@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "commands/command_table.h"
+#include "node/base/auth/implicit_user.h"
 #include "node/base/auth/users_change.h"
 #include "node/base/options.h"
 #include "node/base/version.h"
@@ -36,16 +37,8 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   if (!needs_check(session, parsed) || needs_no_login(parsed.handler)) {
     return {};
   }
-  if (session.login.crowded) {
-    session.ends = true;
-    return std::unexpected(
-        deps_.quotas.too_many_connections(*deps_.users.current().find(access::kDefaultUser)));
-  }
   if (session.login.user == nullptr) {
-    return takes_passwords(session.door) ? fail(ErrorCode::kNoAuth)
-                                         : fail(ErrorCode::kNoAuth,
-                                                "this protocol has no authentication: on a secured "
-                                                "cluster it is served only on a loopback address");
+    return std::unexpected(refuse_anonymous(session));
   }
   // Founders that start with --peers read each other's member list and settings.
   const bool asks_founder = parsed.handler == Handler::kKvMembers && args.size() == 2 &&
@@ -74,6 +67,19 @@ Result<void> Authorizer::authorize(const Session& session, const access::Cluster
   }
   const auto denial = denial_for(*session.login.user, command);
   return denial.reason == Denial::Reason::kNone ? Result<void>() : deny(session, denial);
+}
+
+Error Authorizer::refuse_anonymous(Session& session) const {
+  const auto& users = deps_.users.current();
+  const auto& options = deps_.runtime.options();
+  if (const auto* const user = implicit_user(session.door, users, options);
+      user != nullptr && session.login.crowded) {
+    session.ends = true;
+    return deps_.quotas.too_many_connections(*user);
+  }
+  return takes_passwords(session.door) || deps_.users.directory().is_known()
+             ? no_implicit_user(session.door, users, options)
+             : users_unknown();
 }
 
 Result<void> Authorizer::deny(const Session& session, const Denial& denial) {

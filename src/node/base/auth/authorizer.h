@@ -77,6 +77,7 @@ class Authorizer {
   void log_script_denials(const Session& session, ByteView taken);
 
  private:
+  Error refuse_anonymous(Session& session) const;
   // Logs the denial, and returns its error.
   Result<void> deny(const Session& session, const Denial& denial);
   void log_denial(const Session& session, Denial::Reason reason, ByteView context,

@@ -10,6 +10,7 @@
 #include "access/users.h"
 #include "commands/arguments.h"
 #include "model/cluster/meta.h"
+#include "node/base/auth/implicit_user.h"
 #include "node/base/cluster/metadata_change.h"
 
 namespace kvorum::node {
@@ -130,11 +131,7 @@ void Logins::refresh() {
 }
 
 const access::User* Logins::implicit_user(const Session& session) const {
-  const auto* user = deps_.users.current().find(access::kDefaultUser);
-  const bool open = session.door == Door::kLocal ||
-                    (user->without_password &&
-                     (takes_passwords(session.door) || deps_.users.current().version == 0));
-  return open && user->on ? user : nullptr;
+  return node::implicit_user(session.door, deps_.users.current(), deps_.runtime.options());
 }
 
 void Logins::set_user(Session& session, const access::User* user) {

@@ -144,7 +144,11 @@ access::Users UserDirectory::users_for(ByteView password_record) const {
 }
 
 bool UserDirectory::setting_replaces(const access::Users& users) const {
-  return setting_.replaces(*users.find(access::kDefaultUser), recorded_password());
+  return setting_.replaces(*users.find(access::kDefaultUser), password_record_);
+}
+
+bool UserDirectory::setting_conflicts() const {
+  return setting_.conflicts(*applied_->find(access::kDefaultUser), password_record_);
 }
 
 access::Users UserDirectory::with_local_change(access::Users users) const {
@@ -186,7 +190,7 @@ bool UserDirectory::advance_setting(Outbox& outbox) {
     return false;
   }
   if (setting_.is_in_force(user) && recorded_password() != setting_.hash()) {
-    const auto record = encode_cluster_password(setting_.hash());
+    const auto record = next_cluster_password(password_record_, setting_.hash());
     outbox.push(compare_and_set(kPasswordKey, password_record_, record), ConnId());
     return false;
   }

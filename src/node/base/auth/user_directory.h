@@ -52,6 +52,8 @@ class UserDirectory {
     return decode_cluster_password(password_record_).value_or(Bytes());
   }
   const PasswordSetting& setting() const { return setting_; }
+  bool setting_conflicts() const;
+  void persist(store::Batch& batch) { setting_.persist(batch); }
   // Proposes the next step of a pending setting. Returns true if none is left.
   bool advance_setting(Outbox& outbox);
 

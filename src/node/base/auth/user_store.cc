@@ -25,6 +25,9 @@ constexpr ByteView kClosedByProtectedMode =
 constexpr ByteView kSettingNotInForce =
     "requirepass in this node's configuration is not the cluster's password, which was changed "
     "elsewhere and stays: put that one in the configuration";
+constexpr ByteView kSettingConflicts =
+    "requirepass in this node's configuration is not the cluster's password, and a node with a new "
+    "data directory cannot change that: put the cluster's password in the configuration";
 
 }  // namespace
 
@@ -65,6 +68,9 @@ void UserStore::synchronize_setting() {
                   !meta_.has_proposals())) {
     return;
   }
+  if (directory_.setting_conflicts()) {
+    return runtime_.stop(std::string(kSettingConflicts));
+  }
   setting_due_ = directory_.advance_setting(meta_.outbox());
   if (setting_due_ && ignores_setting()) {
     runtime_.log(LogLevel::kWarn, std::string(kSettingNotInForce));
@@ -78,6 +84,7 @@ bool UserStore::ignores_setting() const {
 }
 
 void UserStore::persist(store::Batch& batch) {
+  directory_.persist(batch);
   if (std::exchange(setting_due_, false)) {
     batch.operations.push_back(put_password_setting(directory_.setting().hash()));
   }

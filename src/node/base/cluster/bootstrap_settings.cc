@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/mutant.h"
+#include "model/cluster/meta.h"
 #include "model/levels/level_table.h"
 #include "model/main_words.h"
 #include "node/base/cluster/stored_settings.h"
@@ -87,20 +89,42 @@ Result<SettingValues> read_bootstrap_settings(const store::Store& store) {
   });
 }
 
+Error refuse_changed_setting(const std::string& name, const std::string& value,
+                             const std::string& present, const std::string& command) {
+  return {ErrorCode::kConfig,
+          fmt::format("the configuration has {} = {}, but the cluster has {}, and reads this "
+                      "setting only at its bootstrap. Undo the change{}",
+                      name, value, present,
+                      command.empty() ? ", or create a new cluster with other directories"
+                                      : ", and run " + command + " first")};
+}
+
 Result<void> BootstrapSettings::open(const store::Store& store) {
   const auto stored = store.record(kBootstrapSettingsRecord);
   if (!stored) {
     return std::unexpected(stored.error());
   }
   const auto& settings = runtime_.options().bootstrap_settings;
-  if (!*stored) {
-    accepted_ = settings;
-    is_due_ = true;
-    return {};
-  }
-  accepted_ = decode_bootstrap_settings(**stored);
+  accepted_ = *stored ? decode_bootstrap_settings(**stored) : settings;
   std::ranges::set_difference(settings, accepted_, std::inserter(changed_, changed_.end()));
-  return metadata_.is_formed() ? check(false) : Result<void>();
+  return check_value_limit(store).and_then(
+      [this] { return metadata_.is_formed() ? check(false) : Result<void>(); });
+}
+
+// The log's entries were applied under this limit. Before the first one, it may still be corrected.
+Result<void> BootstrapSettings::check_value_limit(const store::Store& store) {
+  const std::string name = "max_value_bytes";
+  const auto value = std::to_string(runtime_.options().kv.max_value_bytes);
+  return store.log(kMetaPartition).and_then([&](const store::LogExtent& log) -> Result<void> {
+    const auto before = std::exchange(accepted_[name], value);
+    is_due_ = before != value;
+    if (!is_due_ || before.empty() || log.last == Index() || KVORUM_MUTANT(kChangedValueLimit)) {
+      return {};
+    }
+    auto error = refuse_changed_setting(name, value, fmt::format("{} = {}", name, before));
+    error.detail += ". CONFIG SET proto-max-bulk-len raises the limit of a running cluster";
+    return std::unexpected(std::move(error));
+  });
 }
 
 void BootstrapSettings::compare() {
@@ -121,12 +145,8 @@ Result<void> BootstrapSettings::check(bool has_caught_up) {
       changed_.erase(name);
       is_due_ = true;
     } else if (has_caught_up || difference->command.empty()) {
-      return fail(ErrorCode::kConfig,
-                  "the configuration has {} = {}, but the cluster has {}, and reads this setting "
-                  "only at its bootstrap. Undo the change{}",
-                  name, value, difference->present,
-                  difference->command.empty() ? ", or create a new cluster with other directories"
-                                              : ", and run " + difference->command + " first");
+      return std::unexpected(
+          refuse_changed_setting(name, value, difference->present, difference->command));
     }
   }
   return {};

@@ -23,6 +23,7 @@ class BootstrapSettings {
 
  private:
   void compare();
+  Result<void> check_value_limit(const store::Store& store);
   // Accepts the changes that the cluster has.
   Result<void> check(bool has_caught_up);
 

@@ -194,6 +194,9 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
                   "keyspace 0 is the default of new connections and cannot be dropped");
     }
     std::erase_if(table.keyspaces, [id](const Keyspace& keyspace) { return keyspace.id == id; });
+    if (!KVORUM_MUTANT(kReusedKeyspaceNumber)) {  // users and clients may still name the number
+      table.next_id = std::max(table.next_id, id.next());
+    }
     return table;
   }
   for (auto& keyspace : table.keyspaces) {

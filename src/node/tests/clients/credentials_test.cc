@@ -3,6 +3,7 @@
 
 #include "access/password.h"
 #include "kv/machine/machine.h"
+#include "node/base/auth/cluster_password.h"
 #include "node/base/auth/password_reset.h"
 #include "node/tests/test_cluster.h"
 #include "raft/raft.h"
@@ -64,10 +65,12 @@ class Credentials : public testing::Test {
   const std::vector<std::uint32_t> all_ = {1, 2, 3};
   std::string hash_;
   std::vector<Bytes> login_passwords_;
+  std::string plain_user_;
   bool on_network_ = false;
   bool protected_mode_ = true;
   TestCluster cluster_{3, 1, [this](Options& options) {
                          options.password = hash_;
+                         options.plain_user = plain_user_;
                          options.login_passwords = login_passwords_;
                          options.on_network = options.peers_on_network = on_network_;
                          const bool needs = on_network_ && protected_mode_;
@@ -164,6 +167,7 @@ TEST_F(Credentials, AnEmptyNodeCallsNoPasswordWrongAndChangesNoSetting) {
 }
 
 TEST_F(Credentials, ALoginAtAnEmptyNodeIsCheckedAgainOnceItHasTheUsers) {
+  start(all_, "stale");
   start(all_, "secret");
   login_passwords_ = {hash_};
   for (const std::string file : {"", "stale", "secret"}) {
@@ -196,16 +200,60 @@ TEST_F(Credentials, AnEditOfRequirepassAppliesToAllNodesAndItsRemovalOpensNothin
   EXPECT_THAT(ask(1, {"AUTH new", "KV.STATUS"}), Not(HasSubstr("note:")));
 }
 
-TEST_F(Credentials, AnEditOfAStaleSettingOnlyWarns) {
+TEST_F(Credentials, AnUnseenPasswordAppliesAndAnEarlierOneOnlyWarns) {
   start(all_, "a");
   start({1}, "b");
   start({2}, "c");
-  EXPECT_THAT(ask(2, {"AUTH c"}), StartsWith("-WRONGPASS"));
-  EXPECT_THAT(cluster_.node(2).notes, HasSubstr("is not the cluster's password"));
-  ASSERT_EQ(ask(1, {"AUTH b", "ACL SETUSER default resetpass >later"}), "OK");
-  start({3}, "b");  // an edit that the cluster has had
-  start({1}, "b");
+  start({3}, "b");
+  EXPECT_THAT(cluster_.node(3).notes, HasSubstr("is not the cluster's password"));
+  EXPECT_THAT(ask(3, {"AUTH b"}), StartsWith("-WRONGPASS"));
+  ASSERT_EQ(ask(1, {"AUTH c", "ACL SETUSER default resetpass >later"}), "OK");
+  start({1}, "c");  // an edit that the cluster has had
   EXPECT_EQ(ask(3, {"AUTH later"}), "OK");
+}
+
+TEST_F(Credentials, AnUnseenPasswordStopsANewDirectoryAtEachStart) {
+  start(all_, "a");
+  login_passwords_ = {hash_};
+  cluster_.wipe(3);
+  cluster_.node(3).may_stop = true;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    start({3}, "typo");
+    ASSERT_EQ(cluster_.node(3).node, nullptr);
+    EXPECT_THAT(cluster_.node(3).out.fatal, HasSubstr("is not the cluster's password"));
+    EXPECT_EQ(ask(1, {"AUTH a"}), "OK");
+  }
+  start({3}, "a");
+  EXPECT_EQ(ask(3, {"AUTH a", "GET k"}), "nil");
+}
+
+TEST(ClusterPassword, KeepsSixteenEarlierPasswords) {
+  Bytes record;
+  for (int number = 0; number < 18; ++number) {
+    record = next_cluster_password(record, std::to_string(number));
+  }
+  EXPECT_EQ(decode_cluster_password(record), "17");
+  EXPECT_TRUE(has_seen_password(record, "1"));
+  EXPECT_FALSE(has_seen_password(record, "0"));
+}
+
+TEST_F(Credentials, PlainPortsHaveThePermissionsOfTheNamedUser) {
+  plain_user_ = "cache";
+  bootstrap_on_network("a");
+  EXPECT_THAT(ask(1, {"GET c:k"}, Door::kLocal), HasSubstr("does not exist"));
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER cache on >pw ~c:* +@all"}), "OK");
+  EXPECT_EQ(ask(1, {"GET c:k"}, Door::kLocal), "nil");
+  EXPECT_THAT(ask(1, {"GET k"}, Door::kLocal), StartsWith("-NOPERM"));
+  EXPECT_THAT(ask(1, {"GET c:k"}), StartsWith("-NOAUTH"));
+  EXPECT_THAT(ask(1, {"GET c:k"}, Door::kNetwork), HasSubstr("protected mode"));
+  protected_mode_ = false;
+  start({1}, "a");
+  EXPECT_EQ(ask(1, {"GET c:k"}, Door::kNetwork), "nil");
+  const auto conn = cluster_.connect(1, Door::kLocal);
+  ASSERT_EQ(ask(1, {"AUTH a", "ACL SETUSER cache off"}), "OK");
+  cluster_.run_for(100ms);
+  EXPECT_TRUE(cluster_.node(1).connections->closed.contains(conn));
+  EXPECT_THAT(ask(1, {"GET c:k"}, Door::kLocal), HasSubstr("is off"));
 }
 
 TEST_F(Credentials, AnEmptyNodeGivesAPasswordOnlyToAClusterWithoutOne) {

@@ -19,6 +19,21 @@ struct DroppedKeyspaceTest : testing::Test {
   TestCluster cluster{3};
 };
 
+TEST_F(DroppedKeyspaceTest, ItsNumberIsReusedOnlyOnRequest) {
+  const auto create = [&](const std::string& name, const std::string& options = "") {
+    EXPECT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE " + name + options), "OK");
+    return cluster.ask(1, "KV.KEYSPACE DESCRIBE " + name);
+  };
+  ASSERT_THAT(create("db3"), HasSubstr("\"id\" 3 "));
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE DROP db3"), "OK");
+  EXPECT_THAT(create("orders"), HasSubstr("\"id\" 4 "));
+  ASSERT_THAT(create("trial", " id=17"), HasSubstr("\"id\" 17 "));
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE DROP trial"), "OK");
+  EXPECT_THAT(create("payroll"), HasSubstr("\"id\" 18 "));
+  EXPECT_THAT(create("again", " id=17"), HasSubstr("\"id\" 17 "));
+  EXPECT_THAT(create("db3"), HasSubstr("\"id\" 3 "));
+}
+
 TEST_F(DroppedKeyspaceTest, LeadIsRefused) {
   TestClient client(cluster, 1, "scratch");
   ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE DROP scratch"), "OK");

@@ -201,7 +201,7 @@ TEST(UsersOfNodes, AreSlowedDownWhenTheyGuess) {
   EXPECT_GE(cluster.now().mono - before, 100ms);
 }
 
-TEST(UsersOfNodes, MeetProtocolsWithoutPasswordsOnThisMachineAlone) {
+TEST(UsersOfNodes, APasswordClosesTheProtocolsWithoutOne) {
   TestCluster cluster(3);
   start_all(cluster);
   const auto ask = [&cluster](Door door) {
@@ -213,7 +213,7 @@ TEST(UsersOfNodes, MeetProtocolsWithoutPasswordsOnThisMachineAlone) {
   EXPECT_EQ(ask(Door::kLocal), "nil");
   EXPECT_EQ(ask(Door::kNetwork), "nil");
   EXPECT_EQ(Caller(cluster, 1).ask("ACL SETUSER default >pw"), "OK");
-  EXPECT_EQ(ask(Door::kLocal), "nil");
+  EXPECT_THAT(ask(Door::kLocal), HasSubstr("--plain-user names its user"));
   EXPECT_THAT(ask(Door::kNetwork), HasSubstr("this protocol has no authentication"));
   EXPECT_THAT(ask(Door::kLogin), StartsWith("-NOAUTH"));
 }
