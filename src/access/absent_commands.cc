@@ -15,7 +15,7 @@ bool is_absent_command(ByteView name) {
       "@array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
       "armget armset arnext arop arring arscan arseek arset "
       "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim "
-      "acl|load acl|save client|import-source config|help config|rewrite function|help "
+      "acl|load acl|save config|help config|rewrite function|help "
       "latency|graph memory|help memory|malloc-stats "
       "module|help module|load module|loadex module|unload object|help script|debug script|help ";
   const auto has = [&](ByteView word) {

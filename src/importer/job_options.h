@@ -27,6 +27,7 @@ struct JobOptions {
   bool users = false;  // those of the server
   bool follow = false;
   bool replace = false;
+  bool finish = false;  // there is no source, and `only` names a database of the target
   bool verify = false;
   bool verify_only = false;
 };

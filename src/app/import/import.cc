@@ -61,7 +61,13 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
 }  // namespace
 
 int run_import(ImportFlags& flags) {
+  if (flags.sources.empty() && !flags.job.finish) {
+    return complain(kBadInput, "SOURCE is required");
+  }
   auto options = resolve_address(flags.address).and_then([&] { return import_options(flags); });
+  if (options && options->finish) {
+    return importer::finish_import(*options);
+  }
   std::optional<MemoryGuard> guard;
   if (options && !options->paths.empty()) {
     guard.emplace(fmt::to_string(fmt::join(options->paths, " ")), MemoryGuardOptions{kFailed});

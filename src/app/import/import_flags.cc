@@ -12,10 +12,10 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   auto& job = flags->job;
   auto* verb =
       app.add_subcommand("import", "Copy data from Redis, Valkey or a backup into a cluster");
-  verb->add_option("SOURCE", flags->sources,
-                   "RDB files or their directory, an AOF file or appendonlydir, a kvorum backup, - "
-                   "for standard input, or redis[s]://[user:password@]host[:port]")
-      ->required();
+  auto* sources = verb->add_option(
+      "SOURCE", flags->sources,
+      "RDB files or their directory, an AOF file or appendonlydir, a kvorum backup, - "
+      "for standard input, or redis[s]://[user:password@]host[:port]");
   flags->address.config_selects_node = false;
   add_address_flags(verb, flags->address);
   auto* follow =
@@ -28,18 +28,24 @@ void add_import_verb(CLI::App& app, int& exit_code) {
       verb->add_option("--acl-file", job.acl_file, "Also copy the users of this ACL file")
           ->type_name("FILE")
           ->excludes(users);
-  verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
-  verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
-      ->excludes(follow, replace, users, acl_file);
+  auto* verify = verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
+  auto* verify_only =
+      verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
+          ->excludes(follow, replace, users, acl_file);
   verb->add_option_function<std::string>(
           "--only-db", [&job](const std::string& database) { job.only = {database, {}}; },
           "Copy only this database, or this keyspace of a backup, and no functions")
       ->type_name("DATABASE")
       ->excludes(users, acl_file);
-  verb->add_option("--map-db", flags->mappings,
-                   "FROM=TO copies a database to another number or to a keyspace; can be repeated")
-      ->type_name("MAPPING")
-      ->allow_extra_args(false);
+  auto* mappings =
+      verb->add_option(
+              "--map-db", flags->mappings,
+              "FROM=TO copies a database to another number or to a keyspace; can be repeated")
+          ->type_name("MAPPING")
+          ->allow_extra_args(false);
+  verb->add_flag("--finish", job.finish,
+                 "After a killed import: activate its TTLs, and open its databases")
+      ->excludes(sources, follow, replace, users, acl_file, verify, verify_only, mappings);
   verb->add_option("--source-cacert", flags->source_tls.authority,
                    "The CA of a rediss:// source, if the system does not trust it")
       ->check(CLI::ExistingFile);

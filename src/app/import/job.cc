@@ -17,6 +17,7 @@
 #include "importer/source/backup_file.h"
 #include "importer/source/lost_settings.h"
 #include "importer/source/source_files.h"
+#include "importer/target/claims.h"
 #include "importer/target/loader.h"
 #include "importer/target/repair.h"
 #include "importer/target/verifier.h"
@@ -28,6 +29,9 @@ namespace {
 constexpr ByteView kStartOver = "Run the import again with --replace.";
 constexpr const char* kNoExpiry = "; its keys do not expire";
 
+constexpr const char* kClosedNotice =
+    "Until the import ends, its databases are closed to other clients. If it is killed, run "
+    "kvorum import --finish, or repeat it with --replace.";
 constexpr const char* kPostponementNotice =
     "Until the import ends, the target's keys do not expire, and their TTLs show thousands of "
     "years. If it is killed, run it again with --replace.";
@@ -112,13 +116,13 @@ std::string destination_text(const TargetInfo& info) {
 }  // namespace
 
 int Job::run() {
-  const auto done = connect()
-                        .and_then([this] { return read_users(); })
-                        .and_then([this] { return options_.follow ? copy_and_follow() : copy(); })
-                        .and_then([this] { return copy_users(); });
-  const auto& written = options_.follow ? info_.databases : loaded_.databases;
+  const auto done =
+      connect()
+          .and_then([this] { return read_users(); })
+          .and_then([this] { return open_databases(options_.follow ? copy_and_follow() : copy()); })
+          .and_then([this] { return copy_users(); });
   if (const auto evicted =
-          done && !options_.verify_only ? count_evictions(*target_, info_, written) : 0) {
+          done && !options_.verify_only ? count_evictions(*target_, info_, info_.claimed) : 0) {
     console_.omit(counted(evicted, "key"), "the target evicted them at its maxmemory limit");
   }
   console_.clear();
@@ -206,7 +210,7 @@ Result<void> Job::copy_users() {
   }
   state_ = fmt::format("The target has the data, but may lack users. {}", kStartOver);
   // The source's users may have changed while it was followed.
-  return (options_.follow ? read_users().and_then([this] { return plan_users(info_.databases); })
+  return (options_.follow ? read_users().and_then([this] { return plan_users(info_.claimed); })
                           : Result<void>())
       // Otherwise a later keyspace could take the number of a user's empty database.
       .and_then([this] { return create_databases(*target_, info_, users_->databases(), console_); })
@@ -308,10 +312,69 @@ Result<Dataset> Job::check(std::vector<Part> parts) {
       });
 }
 
-// A source that is followed may write to any database later.
+// A source that is followed may later write to the databases that the flags name.
 Scope Job::scope_of(const Dataset& dataset) const {
-  return options_.follow ? Scope{info_.databases, info_.mapping.includes_functions()}
-                         : dataset.summary().scope;
+  auto scope = dataset.summary().scope;
+  if (!options_.follow) {
+    return scope;
+  }
+  scope.functions = info_.mapping.includes_functions();
+  scope.databases.insert(info_.claimed.begin(), info_.claimed.end());
+  for (const auto number : info_.databases) {
+    const auto leads_here = [&](const auto& mapping) {
+      return info_.mapping.target_of(mapping.first) == number;
+    };
+    if (options_.only || std::ranges::any_of(options_.destinations, leads_here)) {
+      scope.databases.insert(number);
+    }
+  }
+  return scope;
+}
+
+Result<void> Job::prepare_databases(const Dataset& dataset, bool postpones) {
+  const auto scope = scope_of(dataset);
+  auto existing = scope;
+  std::erase_if(existing.databases,
+                [this](std::uint64_t database) { return !info_.databases.contains(database); });
+  return (options_.replace ? Result<void>() : check_empty(*target_, existing))
+      .and_then([&] { return create_databases(*target_, info_, scope.databases, console_); })
+      .and_then([&] {
+        return postpones ? mark_databases(*target_, info_, scope.databases) : Result<void>();
+      })
+      .and_then([&]() -> Result<void> {
+        if (!options_.replace) {
+          return {};
+        }
+        state_ = fmt::format("Nothing was imported, but existing data may have been deleted. {}",
+                             kStartOver);
+        return replace_contents(*target_, info_, existing, console_);
+      })
+      .transform([&] {
+        info_.claimed = scope.databases;
+        for (const auto number : scope.databases) {
+          if (info_.importing.contains(number)) {  // the keys of a killed import are gone
+            info_.marked.insert(number);
+          }
+        }
+      });
+}
+
+// Also after a failure, unless deadlines are still postponed.
+Result<void> Job::open_databases(Result<void> imported) {
+  if (info_.marked.empty()) {
+    return imported;
+  }
+  Result<void> opened;
+  if (postponed_.empty()) {
+    opened = target_->status() ? unmark_databases(*target_, info_)
+                               : Target::open(options_.target).and_then([this](Target again) {
+                                   return unmark_databases(again, info_);
+                                 });
+  }
+  if (!info_.marked.empty()) {
+    state_ += " Its databases stay closed to clients; kvorum import --finish opens them.";
+  }
+  return imported ? opened : imported;
 }
 
 Result<void> Job::load(const Dataset& dataset) {
@@ -334,25 +397,13 @@ Result<void> Job::load(const Dataset& dataset) {
     }
     plan.emplace(std::move(*made));
   }
-  if (options_.replace) {
-    state_ = fmt::format("Nothing was imported, but existing data may have been deleted. {}",
-                         kStartOver);
-  }
   const auto& summary = dataset.summary();
-  auto existing = scope_of(dataset);
-  std::erase_if(existing.databases,
-                [this](std::uint64_t database) { return !info_.databases.contains(database); });
-  auto prepared =
-      (options_.replace ? make_empty(*target_, existing) : check_empty(*target_, existing))
-          .and_then(
-              [&] { return create_databases(*target_, info_, summary.scope.databases, console_); });
-  if (!prepared) {
+  const bool postpones = options_.follow || summary.commands > 0;
+  if (auto prepared = prepare_databases(dataset, postpones); !prepared) {
     return prepared;
   }
-  loaded_ = summary.scope;
-  const bool postpones = options_.follow || summary.commands > 0;
   if (postpones) {
-    console_.print(kPostponementNotice);
+    console_.print(info_.supports_marks ? kClosedNotice : kPostponementNotice);
   }
   Loader loader(*target_, info_, console_, postpones ? &postponed_ : nullptr);
   auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
@@ -389,7 +440,7 @@ Result<void> Job::replay(const Dataset& dataset) {
                               shown(loss.first_argument)),
                   loss.reason);
   };
-  Replayer replayer(destination(), dataset.summary().scope.databases, all_slots(), list);
+  Replayer replayer(destination(), all_slots(), list);
   const auto options = dataset.read_options(console_, "Replaying");
   std::uint64_t database = 0;  // the replayer sees a SELECT in a transaction only at its end
   const auto replay_one = [&](Arguments command) {
@@ -471,7 +522,7 @@ Result<void> Job::finish_cutover(Follower& follower) {
       return same;
     }
     console_.forget_omissions();
-    return create_databases(*target_, info_, dataset.summary().scope.databases, console_)
+    return claim_databases(*target_, info_, dataset.summary().scope.databases, console_)
         .and_then([&] { return repair(dataset, *target_, info_, console_); })
         .and_then([&](std::uint64_t keys) {
           print_result("Compared all keys, and corrected " + with_commas(keys));

@@ -33,6 +33,8 @@ class Job {
   Result<void> check_selection_has_data(const Dataset::Summary& summary) const;
   Result<Dataset> check(std::vector<Part> parts);
   Scope scope_of(const Dataset& dataset) const;
+  Result<void> prepare_databases(const Dataset& dataset, bool postpones);
+  Result<void> open_databases(Result<void> imported);
   Result<void> load(const Dataset& dataset);
   Result<void> replay(const Dataset& dataset);
   void report_uncertain(std::uint64_t database, Arguments command);
@@ -46,7 +48,6 @@ class Job {
   Console console_;
   std::optional<Target> target_;
   TargetInfo info_;
-  Scope loaded_;
   std::optional<SourceCluster> source_;
   std::vector<Part> files_;  // with --only-db, they are opened before the target is inspected
   std::optional<Keyspace> backup_keyspace_;
@@ -56,5 +57,8 @@ class Job {
   std::string state_ = "Nothing was written.";  // follows an error message
   std::uint64_t differences_ = 0;
 };
+
+// `kvorum import --finish`. Prints the results, and returns the exit code.
+int finish_import(const JobOptions& options);
 
 }  // namespace kvorum::app::importer

@@ -161,6 +161,7 @@ Result<void> PostponedDeadlines::restore(Target& target, Console& console) {
       }
     }
   }
+  databases_.clear();
   return {};
 }
 

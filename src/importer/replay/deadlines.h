@@ -19,6 +19,11 @@ class PostponedDeadlines {
   // For a key that is copied there with its deadline.
   void include(std::uint64_t database) { databases_.insert(database); }
 
+  // For the databases of another import, in which any hash may have postponed fields.
+  void include_fields() { has_fields_ = true; }
+  // Whether no deadline is postponed any longer.
+  bool empty() const { return databases_.empty(); }
+
   // Gives all keys and fields their real deadlines. It reads every key of the databases that have
   // any, and every hash field if a field has one.
   Result<void> restore(Target& target, Console& console);

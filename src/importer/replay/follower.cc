@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "importer/replay/determinism.h"
 #include "importer/replay/write_filter.h"
+#include "importer/target/claims.h"
 #include "importer/target/loader.h"
 #include "text/units.h"
 
@@ -68,9 +69,8 @@ Follower::Follower(const Destination& destination, SourceCluster& source, Downlo
     doubt(fmt::format("kvorum could not apply {}", loss.command));
   };
   for (std::size_t i = 0; i < layout_.size(); ++i) {
-    auto& stream =
-        streams_.emplace_back(layout_[i], std::move(download.spools[i]),
-                              Replayer(to_, to_.info.databases, layout_[i].slots, on_loss));
+    auto& stream = streams_.emplace_back(layout_[i], std::move(download.spools[i]),
+                                         Replayer(to_, layout_[i].slots, on_loss));
     stream.replayer.restart(dataset.parts()[i].stream_database);
   }
   if (download.is_resharding) {
@@ -164,10 +164,9 @@ Result<void> Follower::reload(Stream& stream, Snapshot snapshot) {
         stream.replayer.restart(dataset.parts()[0].stream_database);
         stream.heartbeat_after.reset();
         stream.has_heartbeat = false;
-        const Scope scope{to_.info.databases,
+        const Scope scope{to_.info.claimed,
                           streams_.size() == 1 && to_.info.mapping.includes_functions()};
-        return create_databases(to_.target, to_.info, dataset.summary().scope.databases,
-                                to_.console)
+        return claim_databases(to_.target, to_.info, dataset.summary().scope.databases, to_.console)
             .and_then([&] { return make_empty(to_.target, scope, stream.shard.slots); })
             .and_then([&] {
               return Loader(to_.target, to_.info, to_.console, &to_.postponed).load(dataset);

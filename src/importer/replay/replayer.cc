@@ -9,6 +9,7 @@
 #include "importer/replay/splitting.h"
 #include "importer/replay/translation.h"
 #include "importer/replay/write_filter.h"
+#include "importer/target/claims.h"
 #include "importer/target/long_string.h"
 #include "rdb/payload.h"
 #include "rdb/writer.h"
@@ -90,10 +91,10 @@ Replayer::Loss Replayer::loss_of(Arguments command, std::string reason) const {
 
 Result<std::uint64_t> Replayer::open_database(std::uint64_t source_database) {
   auto database = to_.info.mapping.target_of(source_database);
-  if (!database || to_.info.databases.contains(*database)) {
+  if (!database || to_.info.claimed.contains(*database)) {
     return database;
   }
-  return create_databases(to_.target, to_.info, {*database}, to_.console).transform([&] {
+  return claim_databases(to_.target, to_.info, {*database}, to_.console).transform([&] {
     return *database;
   });
 }
@@ -127,7 +128,10 @@ Result<void> Replayer::execute(Arguments command) {
 }
 
 Result<void> Replayer::execute_write(Arguments command) {
-  if (!writes_selected_database(command, database_, to_.info.mapping)) {
+  const bool flushes_unclaimed =
+      same_word(command[0], "FLUSHDB") &&
+      !to_.info.claimed.contains(to_.info.mapping.target_of(database_).value_or(UINT64_MAX));
+  if (flushes_unclaimed || !writes_selected_database(command, database_, to_.info.mapping)) {
     return execute_without_database(command);
   }
   const auto opened = open_database(database_);
@@ -141,8 +145,10 @@ Result<void> Replayer::execute_write(Arguments command) {
   }
   to_.target.select(target_database_);
   if (const auto database = other_database(command)) {
-    return open_database(*database).and_then(
-        [&](std::uint64_t destination) { return copy_to_database(command, destination); });
+    return open_database(*database).and_then([&](std::uint64_t destination) {
+      to_.target.select(target_database_);
+      return copy_to_database(command, destination);
+    });
   }
   return send_translated(command);
 }
@@ -150,7 +156,7 @@ Result<void> Replayer::execute_write(Arguments command) {
 Result<void> Replayer::execute_without_database(Arguments command) {
   ++writes_;
   if (same_word(command[0], "FLUSHALL")) {
-    return make_empty(to_.target, {databases_}, slots_);
+    return make_empty(to_.target, {to_.info.claimed}, slots_);
   }
   if (same_word(command[0], "FLUSHDB")) {
     return {};

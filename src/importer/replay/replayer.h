@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "importer/replay/deadlines.h"
@@ -43,12 +42,10 @@ class Replayer {
   };
   using OnLoss = std::function<void(const Loss&)>;
 
-  // FLUSHALL and FLUSHDB delete only the keys of these databases and slots. It borrows the former.
-  Replayer(const Destination& destination, const std::set<std::uint64_t>& databases,
-           const Slots& slots, OnLoss on_loss)
+  // FLUSHALL and FLUSHDB delete only the keys of these slots, in the claimed databases.
+  Replayer(const Destination& destination, const Slots& slots, OnLoss on_loss)
       : to_(destination),
         loader_(to_.target, to_.info, to_.console, &to_.postponed),
-        databases_(databases),
         slots_(slots),
         on_loss_(std::move(on_loss)) {}
 
@@ -77,7 +74,6 @@ class Replayer {
 
   Destination to_;
   Loader loader_;
-  const std::set<std::uint64_t>& databases_;
   Slots slots_;
   OnLoss on_loss_;
   std::uint64_t database_ = 0;

@@ -52,7 +52,7 @@ Result<std::uint64_t> repair(const Dataset& dataset, Target& target, const Targe
         std::ranges::sort(known);
         return verifier.verify(dataset, {});
       })
-      .and_then([&] { return delete_keys(target, info.databases, is_wrong); })
+      .and_then([&] { return delete_keys(target, info.claimed, is_wrong); })
       .and_then(
           [&] { return make_empty(target, {.functions = info.mapping.includes_functions()}); })
       .and_then([&] { return loader.load(dataset, is_missing); })

@@ -44,10 +44,12 @@ Result<wire::Reply> round_trip(client::Connection& connection, Arguments args) {
 
 // The target's policies may allow stale reads. Both types of keyspace accept `quorum`, and an
 // ordered one serves it as linearizable. With NO-TOUCH, the advisor does not take the import for
-// application traffic. Error replies are ignored, so that the import needs neither permission.
+// application traffic. Error replies are ignored, so that a snapshot needs none of these
+// permissions.
 Result<client::Connection> connect_for_current_reads(const client::Endpoint& endpoint) {
   constexpr ByteView kRequests[][3] = {{"KV.LEVEL", "read", "quorum"},
-                                       {"CLIENT", "NO-TOUCH", "ON"}};
+                                       {"CLIENT", "NO-TOUCH", "ON"},
+                                       {"CLIENT", "IMPORT-SOURCE", "ON"}};
   auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
   if (!connection) {
     return connection;

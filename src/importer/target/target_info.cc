@@ -11,6 +11,7 @@
 #include "health/field_decoder.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
+#include "node/base/cluster/keyspace_change.h"
 #include "node/replication/leaderless/merge_interpreter.h"
 
 namespace kvorum::app::importer {
@@ -18,7 +19,8 @@ namespace {
 
 constexpr std::uint64_t kLongestRedisString = std::uint64_t{512} << 20;
 
-Result<void> check_target(Target& target) {
+// Returns its cluster version.
+Result<std::uint32_t> check_target(Target& target) {
   const auto reply = target.call({"KV.STATUS"});
   if (!target.status()) {
     return std::unexpected(target.status().error());
@@ -29,7 +31,7 @@ Result<void> check_target(Target& target) {
         ErrorCode::kConfig,
         "the target must be a running kvorum cluster whose nodes all have version 0.9.0 or later");
   }
-  return {};
+  return version;
 }
 
 struct EvictionRecord {
@@ -106,6 +108,9 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
         return;
       }
       info.keyspaces[number] = name.text;
+      if (field_of(reply, "importing").text == "yes") {
+        info.importing.insert(number);
+      }
       if (field_of(reply, "replicas").integer != 0) {
         info.placed.insert(number);
       }
@@ -260,9 +265,11 @@ std::uint64_t count_evictions(Target& target, const TargetInfo& info,
 Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations,
                                   bool any_leaderless) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
-  return check_target(target)
-      .and_then([&] { return list_databases(target, destinations, any_leaderless); })
+  const auto version = check_target(target);
+  return version
+      .and_then([&](std::uint32_t) { return list_databases(target, destinations, any_leaderless); })
       .and_then([&](TargetInfo info) {
+        info.supports_marks = *version >= node::kImportMarksSince.number();
         return target.call({"CONFIG", "GET", kLimit}).transform([&](const wire::Reply& reply) {
           info.max_value_bytes =
               parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);

@@ -33,6 +33,10 @@ struct TargetInfo {
   std::set<std::uint64_t> strings_only;            // of those, without conflict=merge
   std::map<std::uint64_t, std::string> keyspaces;  // the names of all, by number
   std::set<std::uint64_t> placed;
+  std::set<std::uint64_t> importing;  // the keyspaces that another import has marked
+  bool supports_marks = false;
+  std::set<std::uint64_t> claimed;  // the only databases in which this import writes or deletes
+  std::set<std::uint64_t> marked;   // those whose mark it has to clear
   DatabaseMap mapping;
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach

@@ -30,6 +30,7 @@ constexpr ByteView kLocalConditionsLine = "+conditions local";
 constexpr ByteView kPartitionScopeLine = "+scope partition";
 constexpr ByteView kTransactionScopeLine = "+scope transaction";
 constexpr ByteView kFollowerLeasesLine = "+leaseholders all";
+constexpr ByteView kImportingLine = "+importing";
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -154,6 +155,7 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
     out += fmt::format("{}\n", kFollowerLeasesLine);
   }
   out += encode_limit(keyspace);
+  out += keyspace.importing ? fmt::format("{}\n", kImportingLine) : "";
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
   }
@@ -177,6 +179,10 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   if (line == kFollowerLeasesLine) {
     keyspace.follower_leases = true;
     return !keyspace.leaderless();
+  }
+  if (line == kImportingLine) {
+    keyspace.importing = true;
+    return true;
   }
   if (line == kLocalConditionsLine) {
     keyspace.local_conditions = true;

@@ -61,6 +61,7 @@ struct Keyspace {
   // Its own limit in bytes, where 0 is unlimited. Without one, the shared limit and policy apply.
   std::optional<std::uint64_t> maxmemory;
   EvictionPolicy eviction;
+  bool importing = false;  // an unfinished import has closed it to other clients
   // The rest: leaderless ones alone.
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any

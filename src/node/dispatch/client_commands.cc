@@ -29,13 +29,13 @@ void reset_settings(Session& session) {
   session.protocol = 2;
   session.audit_number = 0;
   session.client.replies_off = session.client.no_touch = session.client.monitors = false;
-  session.client.reads_replicas = false;
+  session.client.reads_replicas = session.client.import_source = false;
 }
 
-constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",
-                                     "SETNAME", "SETINFO",  "NO-EVICT",     "NO-TOUCH", "KILL",
-                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR",
-                                     "PAUSE",   "UNPAUSE",  "REPLY",        "CAPA"};
+constexpr ByteView kClientWords[] = {
+    "GETNAME",  "HELP",     "ID",      "INFO",    "LIST",     "SETNAME",      "SETINFO",
+    "NO-EVICT", "NO-TOUCH", "KILL",    "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",
+    "GETREDIR", "PAUSE",    "UNPAUSE", "REPLY",   "CAPA",     "IMPORT-SOURCE"};
 constexpr ByteView kClientHelp[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
@@ -75,6 +75,8 @@ constexpr ByteView kClientHelp[] = {
     "    Set the client library's name or version for CLIENT LIST.",
     "NO-TOUCH (ON|OFF)",
     "    Keep this connection's reads from counting for LRU and LFU eviction.",
+    "IMPORT-SOURCE (ON|OFF)",
+    "    Let this connection use databases that an unfinished import has closed.",
     "NO-EVICT (ON|OFF)",
     "    At the maxmemory-clients limit, disconnect other clients first.",
     "UNBLOCK <client-id> [TIMEOUT|ERROR]",
@@ -177,10 +179,12 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
   if (word == "UNBLOCK" && (count == 3 || count == 4)) {
     return unblock(session, args.subspan(2), reply);
   }
-  if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
+  if ((word == "NO-EVICT" || word == "NO-TOUCH" || word == "IMPORT-SOURCE") && count == 3) {
     const auto on = upper(args[2]);
     if (on == "ON" || on == "OFF") {
-      (word == "NO-TOUCH" ? session.client.no_touch : session.account->evict_last) = on == "ON";
+      (word == "NO-TOUCH"        ? session.client.no_touch
+       : word == "IMPORT-SOURCE" ? session.client.import_source
+                                 : session.account->evict_last) = on == "ON";
     }
     return on == "ON" || on == "OFF" ? reply.status("OK") : reply.error({ErrorCode::kSyntax, {}});
   }

@@ -489,9 +489,10 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
   const bool changes_redirects =
       session.door == Door::kCluster &&
       (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads);
+  const bool changes_exemption = handler == Handler::kClient && same_word(args[1], "IMPORT-SOURCE");
   // What a watching connection learns before MULTI decides what its EXEC does.
   pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) || changes_policy ||
-                    changes_redirects ||
+                    changes_redirects || changes_exemption ||
                     (handler == Handler::kMulti && !session.transaction.watched.empty());
   if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");

@@ -14,6 +14,7 @@
 #include "model/levels/level.h"
 #include "model/transaction.h"
 #include "node/base/session/walk.h"
+#include "node/dispatch/import_guard.h"
 #include "node/features/blocking/commands.h"
 #include "node/replication/query/listing.h"
 #include "node/replication/scripts/no_cluster.h"
@@ -115,6 +116,9 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
       return std::unexpected(std::move(adapted.error()));
     }
   }
+  if (auto open = check_imports(session, command, *keyspace, deps_.keyspaces.table()); !open) {
+    return std::unexpected(std::move(open.error()));
+  }
   Route route;
   if (!keyspace->leaderless() &&
       (has_other_routes(session, *keyspace) || flushes_all_databases(command))) {
@@ -193,7 +197,7 @@ Result<void> Router::check_queued(Session& session, Command& command) const {
 
 RequestPtr Router::route_plain(const Session& session, const Command& command) const {
   const auto* keyspace = deps_.keyspaces.of(session);
-  if (keyspace == nullptr || keyspace->leaderless()) {
+  if (keyspace == nullptr || keyspace->leaderless() || is_closed_by_import(session, *keyspace)) {
     return nullptr;
   }
   Terms terms;
@@ -208,7 +212,7 @@ bool Router::choose_for_any_keys(const Session& session, const Command& command,
                                  Terms& terms) const {
   const auto* keyspace = has_plain_route(command) ? deps_.keyspaces.of(session) : nullptr;
   if (keyspace == nullptr || keyspace->leaderless() || keyspace->partitions > 1 ||
-      !keyspace->prefixes.empty()) {
+      !keyspace->prefixes.empty() || is_closed_by_import(session, *keyspace)) {
     return false;
   }
   terms.partition = keyspace->first_partition;

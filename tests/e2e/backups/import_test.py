@@ -11,7 +11,8 @@ import subprocess
 import threading
 import unittest
 
-from harness import BINARY, Cluster, Connection, encode, free_base_port, read_raw, run, wait_for
+from harness import (BINARY, Cluster, Connection, RespError, encode, free_base_port, read_raw, run,
+                     wait_for)
 from redis_source import LIBRARY, NEWER_PROGRAM, Redis, differences, fill, send_all
 
 
@@ -52,6 +53,7 @@ class ImportTest(unittest.TestCase):
         self.assertEqual(self.kvorum.ask("DBSIZE"), 0)
 
     def follow(self, redis, *flags):
+        self.kvorum.ask("CLIENT", "IMPORT-SOURCE", "ON")
         process = self.enterContext(subprocess.Popen(
             self.command(redis.url, "--follow", *flags), stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True))
@@ -341,6 +343,29 @@ class Following(ImportTest):
         self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
+    def test_a_killed_import_keeps_its_database_closed_until_it_is_finished(self):
+        redis = Redis(self)
+        redis.ask("SET", "code", 1, "EX", 3600)
+        for remedy in (["--finish"], [redis.url, "--replace"]):
+            self.finish(self.follow(redis, "--replace"), -signal.SIGKILL, "", signal.SIGKILL)
+            with self.cluster.connect(3) as client:
+                with self.assertRaisesRegex(RespError, "LOADING.*--finish"):
+                    client.ask("GET", "code")
+                self.assertEqual(client.ask("DBSIZE"), 1)
+                self.expect(0, "database 0 (main)", *remedy)
+                self.assertIn(client.ask("TTL", "code"), range(1, 3602))
+        self.expect(0, "No database has an unfinished import", "--finish")
+
+    def test_a_database_that_the_snapshot_lacks_keeps_its_keys(self):
+        self.kvorum.ask("SET", "theirs", 1)
+        redis = Redis(self)
+        send_all(redis.client, [("SELECT", 2), ("SET", "ours", 1)])
+        process = self.follow(redis, "--replace")
+        send_all(redis.client, [("FLUSHALL",), ("SELECT", 0), ("FLUSHDB",), ("SET", "k", 1)])
+        self.finish(process, 1, "database 0 of the target, which already has 1 key", None)
+        with self.cluster.connect(3) as client:
+            self.assertEqual(client.ask("KEYS", "*"), ["theirs"])
+
     def test_idempotent_messages_and_released_entries_arrive(self):
         redis = Redis(self, program=NEWER_PROGRAM)
         if not redis.has("XNACK"):
@@ -467,7 +492,7 @@ class Following(ImportTest):
     def test_a_source_that_restarts_without_its_last_writes_stops_the_import(self):
         for has_snapshot in (False, True):
             redis = Redis(self)
-            process = self.follow(redis, "--replace")
+            process = self.follow(redis, "--replace", "--map-db", "0=0")
             redis.ask("SET", "saved", 1)
             snapshot = redis.save() if has_snapshot else None
             redis.ask("SET", "k", "v", "EX", 3600)

@@ -182,6 +182,10 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
   if (found == nullptr) {
     return fail(ErrorCode::kNoKeyspace);
   }
+  if (action_ == Action::kMark) {
+    std::ranges::find(table.keyspaces, found->id, &Keyspace::id)->importing = keyspace_.importing;
+    return table;
+  }
   // A flush may have waited while its keyspace was dropped, and another one got the name.
   if (action_ != Action::kDrop && found->first_partition != keyspace_.first_partition) {
     return fail(ErrorCode::kNoKeyspace);

@@ -1,4 +1,4 @@
-// KV.KEYSPACE CREATE and DROP, and FLUSHDB of a leaderless keyspace.
+// KV.KEYSPACE CREATE, DROP and IMPORT, and FLUSHDB of a leaderless keyspace.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,17 @@
 #include "node/base/cluster/metadata_change.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
+#include "node/base/version.h"
 
 namespace kvorum::node {
 
+inline constexpr FeatureVersion kImportMarksSince(22);
+
 class KeyspaceChange final : public MetadataChange {
  public:
-  enum class Action : std::uint8_t { kCreate, kDrop, kFlush, kFlushAll };
+  enum class Action : std::uint8_t { kCreate, kDrop, kFlush, kFlushAll, kMark };
 
-  // kDrop uses only the name of `keyspace`.
+  // kDrop uses only the name of `keyspace`, and kMark also `importing`.
   KeyspaceChange(const Deps& deps, Action action, Keyspace keyspace, const Terms& terms = {})
       : MetadataChange(deps, kKeyspacesRowKey, terms),
         action_(action),

@@ -34,7 +34,8 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
             (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
             (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2) +
-            (keyspace.follower_leases ? 1 : 0) + (keyspace.maxmemory ? 4 : 0));
+            (keyspace.follower_leases ? 1 : 0) + (keyspace.maxmemory ? 4 : 0) +
+            (keyspace.importing ? 1 : 0));
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
@@ -72,6 +73,9 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   }
   if (has_level) {
     text("level", keyspace.causal ? "causal" : to_string(*keyspace.level));
+  }
+  if (keyspace.importing) {
+    text("importing", "yes");
   }
   if (keyspace.transition) {
     text("transition", "yes");
@@ -172,6 +176,9 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
     const auto places = [](ByteView option) { return option.starts_with("replicas="); };
     return place_ && std::ranges::any_of(args.subspan(3), places) ? place_(args) : alter_(args);
   }
+  if (word == "IMPORT" && args.size() == 4) {
+    return make_import_mark(args[2], args[3]);
+  }
   if (word == "DROP" && args.size() == 3) {
     Keyspace named;
     named.name = args[2];
@@ -179,6 +186,22 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
                                             std::move(named));
   }
   return nullptr;
+}
+
+Result<RequestPtr> Keyspaces::make_import_mark(ByteView name, ByteView step) const {
+  Keyspace named;
+  named.name = name;
+  named.importing = same_word(step, "BEGIN");
+  if (!named.importing && !same_word(step, "END")) {
+    return fail(ErrorCode::kSyntax, "syntax error; try KV.KEYSPACE IMPORT name BEGIN|END");
+  }
+  if (!version_.allows(kImportMarksSince)) {
+    return fail(ErrorCode::kRefused,
+                "KV.KEYSPACE IMPORT needs cluster version {}; upgrade and start all nodes",
+                kImportMarksSince.number());
+  }
+  return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kMark,
+                                          std::move(named));
 }
 
 void Keyspaces::describe(Args args, ReplyWriter& reply) const {
@@ -198,7 +221,8 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   if (word != "DESCRIBE" || args.size() != 3) {
     return reply.error(
         {ErrorCode::kGeneric,
-         "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
+         "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | "
+         "IMPORT name BEGIN|END | CREATE name "
          "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
          "[partitions=] [durability=] [level=] [scope=] [leaders=] [leaseholders=] [maxmemory=] "
          "[maxmemory-policy=] | ALTER name [level=] [w=] [r=] [durability=] [conditions=] "

@@ -62,6 +62,8 @@ class Keyspaces {
   void select(Session& session, Args args, ReplyWriter& reply);
   // Null if the subcommand changes nothing.
   Result<RequestPtr> make_change(Args args) const;
+  // KV.KEYSPACE IMPORT <name> BEGIN|END
+  Result<RequestPtr> make_import_mark(ByteView name, ByteView step) const;
   // KV.KEYSPACE LIST | DESCRIBE <name>
   void describe(Args args, ReplyWriter& reply) const;
 

@@ -8,8 +8,8 @@ namespace kvorum::node {
 namespace {
 
 bool creates_connection_state(const CommandSpec& row) {
-  constexpr ByteView kOthers[] = {"watch", "client|tracking", "client|reply", "client|no-touch",
-                                  "client|no-evict"};
+  constexpr ByteView kOthers[] = {"watch",           "client|tracking", "client|reply",
+                                  "client|no-touch", "client|no-evict", "client|import-source"};
   return row.has(cmd::kChangesSession) || std::ranges::count(kOthers, ByteView(row.name)) > 0;
 }
 
@@ -21,7 +21,8 @@ bool has_lasting_state(const Session& session) {
   const auto& client = session.client;
   return session.keyspace != KeyspaceId() || session.read_level || session.write_level ||
          session.pubsub.is_subscribed() || session.pubsub.tracking.on || client.monitors ||
-         client.replies_off || client.no_touch || session.account->evict_last;
+         client.replies_off || client.no_touch || client.import_source ||
+         session.account->evict_last;
 }
 
 bool has_unsettled_state(const Session& session) {

@@ -60,6 +60,7 @@ struct Session {
     Instant last_active;
     bool replies_off = false;
     bool no_touch = false;
+    bool import_source = false;  // it may use keyspaces that are being imported
     bool monitors = false;
     bool follows_redirects = false;  // CLIENT CAPA
     bool reads_replicas = false;     // READONLY, on the Cluster port

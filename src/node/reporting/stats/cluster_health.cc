@@ -100,6 +100,14 @@ status::HealthFacts ClusterHealth::collect() const {
   }
   facts.healing = describe_healing(table, view);
   facts.notes = deps_.notes();
+  for (const auto& keyspace : table.keyspaces) {
+    if (keyspace.importing) {
+      facts.notes.push_back(
+          fmt::format("keyspace '{}' is closed to clients until its import ends; if that was "
+                      "killed, run kvorum import --finish",
+                      keyspace.name));
+    }
+  }
   facts.is_healing_off = view.health.replace_after == Duration();
   facts.allows_faults = deps_.runtime.options().faults;
   return facts;
