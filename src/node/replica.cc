@@ -164,6 +164,7 @@ void Replica::sweep() {
   auth_.quotas.count_unread();
   runtime_.pacer().end_interval(now);
   leaderless_.replica.set_move_slowdown(runtime_.pacer().worst_slowdown());
+  leaderless_.first_write.tick();
   scans_.begin_round();
   query_.indexer.tick();
   if (forwarding_.hosted.is_stopping()) {
@@ -364,6 +365,7 @@ void Replica::refresh_metadata() {
   if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.founders())) {
     dispatch_.transactions.abort_in_new_keyspaces(sessions_, first_new);
     cluster_.keyspaces.on_metadata();
+    leaderless_.first_write.on_metadata();
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     share_stored_flushes();

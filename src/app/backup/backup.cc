@@ -115,6 +115,7 @@ int keep_incomplete_backup(const BackupInput& input, OutputFile& file) {
   input.print_warnings();
   return complain(kFailed,
                   fmt::format("the backup is incomplete; repeat it when those nodes are ready. "
+                              "With w=2, a keyspace can be backed up while one node is down. "
                               "`kvorum restore` accepts {}, which has {}",
                               *name, input.summary()));
 }

@@ -47,6 +47,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.incarnation = identity.incarnation;
   options.boot = identity.boot;
   options.faults = flags.faults;
+  options.tracks_fast_use = !flags.faults;  // a trial may first write to it on an isolated node
   options.preview = flags.preview;
   options.zone = flags.zone;
   for (const auto& node : config.nodes) {

@@ -155,6 +155,7 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
     out += fmt::format("{}\n", kFollowerLeasesLine);
   }
   out += encode_limit(keyspace);
+  out += encode_use(keyspace.use);
   out += keyspace.importing ? fmt::format("{}\n", kImportingLine) : "";
   if (keyspace.local_conditions) {
     out += fmt::format("{}\n", kLocalConditionsLine);
@@ -191,6 +192,9 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   const auto kind = take_until(line, ' ');
   if (kind == "+leaders") {
     return !keyspace.leaderless() && take_leader_zones(line, keyspace.leader_zones);
+  }
+  if (kind == "+use") {
+    return keyspace.leaderless() && decode_use(line, keyspace.use);
   }
   if (kind == "+maxmemory") {
     return decode_limit(line, keyspace);

@@ -17,6 +17,7 @@
 #include "model/cluster/members.h"
 #include "model/keyspaces/conflict.h"
 #include "model/keyspaces/eviction_policy.h"
+#include "model/keyspaces/keyspace_use.h"
 #include "model/keyspaces/placement.h"
 #include "model/keyspaces/policy.h"
 
@@ -71,6 +72,7 @@ struct Keyspace {
   bool causal = false;            // each write tells what its session had seen
   bool local_conditions = false;  // with kMerge, one replica may decide a condition; version 9
   Generation generation{1};       // of the rows of all its partitions; FLUSHDB begins another
+  KeyspaceUse use;                // recorded only for `fast`
 
   bool leaderless() const { return core == Core::kLeaderless; }
   // Whether it is ordered, and has replicas=.

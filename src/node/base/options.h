@@ -138,6 +138,7 @@ struct Options {
   std::string bind;             // for CONFIG GET
   bool preview = false;         // it offers kPreviewVersion
   bool faults = false;          // KV.FAULT is allowed
+  bool tracks_fast_use = false;  // otherwise the keyspace `fast` counts as used
   bool durable = true;          // the store survives a power cut; false with --store mem
   std::map<NodeId, NodeAddress> addresses;  // of cluster.toml
   bool peers_on_network = false;            // other machines may reach its peer port

@@ -156,6 +156,12 @@ Result<void> Dispatcher::admit(Session& session, const Invocation& call, bool co
       return std::unexpected(std::move(verdict.error));
     }
   }
+  if (session.keyspace != KeyspaceId()) {  // keyspace 0 is never `fast`
+    if (auto gate = deps_.first_write.hold(session, call)) {
+      hold(session, call, std::move(gate), pending);
+      return {};
+    }
+  }
   if (session.login.limited && !controls && !std::exchange(pending.accounted.in_quota, true)) {
     // If MULTI were refused, the commands pipelined behind it would run one by one.
     if (auto charged = deps_.quotas.charge(session);

@@ -31,6 +31,7 @@
 #include "node/features/advisor/sampler.h"
 #include "node/features/pubsub/dispatch_hooks.h"
 #include "node/replication/leaderless/coordinator.h"
+#include "node/replication/leaderless/first_write.h"
 
 namespace kvorum::node {
 
@@ -59,6 +60,7 @@ class Dispatcher {
     Sampler& advisor;
     AdmissionBatch& batch;
     MetadataWait& metadata_wait;
+    FirstWrite& first_write;
   };
 
   // Null leaves the request to the command table.

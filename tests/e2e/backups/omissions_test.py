@@ -76,13 +76,13 @@ WITH_ALL_NODES = [
 
 LEADERLESS = "KV.KEYSPACE CREATE carts leaderless {}; SELECT carts; KV.AT all SET k v"
 MAY_LACK = "keyspace 'carts' may lack writes that only node 3 had"
-UNCHECKED = "warning: keyspace 'fast' may lack writes that only node 3 had"
+UNCHECKED = "keyspace 'fast' may lack writes that only node 3 had"
 # Node 3 is killed after the commands.
 WITHOUT_A_NODE = [
-    ("no write of an empty keyspace", "SET k v", "backup OUT", 0, "Backed up 1 key"),
-    ("a check of an empty keyspace", "SET k v", "backup OUT", 0, UNCHECKED),
-    ("a check of an empty keyspace", "SET k v", "export OUT --map-db fast=5", 0, UNCHECKED),
-    ("no write with W=2", LEADERLESS.format("w=2"), "backup OUT", 0, "Backed up 1 key"),
+    ("first writes", "SET k v", "backup OUT", 1, UNCHECKED),
+    ("first writes", "SET k v", "export OUT --map-db fast=5", 1, UNCHECKED),
+    ("no write with W=2", "KV.KEYSPACE DROP fast; " + LEADERLESS.format("w=2"), "backup OUT", 0,
+     "Backed up 1 key"),
     ("no write at quorum", LEADERLESS.format("level=quorum"), "backup OUT", 0, "Backed up 1 key"),
     ("writes with W=1", LEADERLESS.format("w=1"), "backup OUT", 1, MAY_LACK),
     ("writes of a weaker policy", LEADERLESS.format("level=quorum") + "; KV.POLICY SET carts a w=1",

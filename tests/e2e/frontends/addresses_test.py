@@ -130,7 +130,10 @@ class Backups(AddressTest):
             self.start(node, "--bind", "127.0.0.2")
         self.wait_for_writes_at("127.0.0.2")
         self.stop(1)
-        run("backup", "--config", self.path("cluster.toml"), "--out", self.path("backup"))
+        done = run("backup", "--config", self.path("cluster.toml"), "--out", self.path("backup"),
+                   check=False)
+        # Node 1 may have stopped before it reported that `fast` is empty.
+        self.assertRegex(done.stderr, "Backed up|keyspace 'fast' may lack writes")
         self.assertIn(f"127.0.0.2:{self.port(1)}: Connection refused",
                       self.backup_error("--config", self.path("cluster.toml"), "-p", self.port(1)))
 

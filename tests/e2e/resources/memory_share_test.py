@@ -188,7 +188,8 @@ class MemoryShare(unittest.TestCase):
         self.cluster.restart(3)
         self.write((1, 2), share * 3 // 2)
         wait_for(lambda: self.cluster.ask(3, "DBSIZE") is not None, "node 3", 120)
-        run("backup", "-p", self.cluster.port(1), "--out", folder / "backup")
+        wait_for(lambda: run("backup", "-p", self.cluster.port(1), "--out", folder / "backup",
+                             check=False).returncode == 0, "a complete backup", 300)
         self.note_peaks("the snapshots and the backup")
         self.cluster.kill(1)
         self.cluster.restart(1)

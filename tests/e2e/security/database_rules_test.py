@@ -57,7 +57,8 @@ class DatabaseRules(ClusterTest):
         self.expect_limited(self.cluster.port(3))
         backup, data = (pathlib.Path(self.cluster.dir) / name for name in ("backup", "restored"))
         port = free_base_port(1)
-        run("backup", "-p", self.cluster.port(1), "--out", backup)
+        wait_for(lambda: run("backup", "-p", self.cluster.port(1), "--out", backup,
+                             check=False).returncode == 0, "a complete backup")
         run("restore", backup, "--data", data, "--nodes", 1, "--base-port", port)
         self.addCleanup(run, "cluster", "stop", "--data", data)
         run("cluster", "start", "--data", data, "--detach")

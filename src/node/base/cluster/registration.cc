@@ -27,7 +27,7 @@ bool Registration::begin_attempt(bool replica_registered) {
 KeyspaceTable Registration::first_keyspaces() const {
   KeyspaceTable table;
   table.version = 1;
-  const auto fast = *parse_keyspace("fast", {"leaderless"}, membership_.nodes().size());
+  const auto fast = *parse_keyspace(kFastKeyspace, {"leaderless"}, membership_.nodes().size());
   for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
     auto database = runtime_.options().main;
     database.name = database_name(number);

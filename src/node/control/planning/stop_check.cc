@@ -91,6 +91,9 @@ status::HealthFacts facts_of(const StopSurvey& survey, bool ignores_full_disks) 
   }
   facts.metadata = surveyed_group(survey, nullptr, kMetaPartition);
   for (const auto& keyspace : survey.table.keyspaces) {
+    if (keyspace.use.is_unused()) {
+      continue;
+    }
     auto& surveyed = facts.keyspaces.emplace_back();
     surveyed.name = keyspace.name;
     surveyed.is_leaderless = keyspace.leaderless();

@@ -183,7 +183,7 @@ Bytes Backup::leaderless_omissions() const {
       put_omitted_keyspace(name, out);
     }
   }
-  for (const auto& texts : {leaderless_->warnings(true), rdb_.warnings()}) {
+  for (const auto& texts : {leaderless_->warnings(), rdb_.warnings()}) {
     for (const auto& text : texts) {
       put_rdb_warning(text, out);
     }
@@ -359,19 +359,9 @@ void Backup::end_file() {
   if (format_ == Format::kRdb) {
     piece_ = leaderless_omissions();
   } else if (leaderless_) {
-    for (const auto& text : leaderless_->warnings(true)) {
+    for (const auto& text : leaderless_->warnings()) {
       encoder_.add(BackupWarning{text}, piece_);
       time_.reset();
-    }
-  }
-  if (leaderless_) {
-    for (const auto& warning : leaderless_->warnings(false)) {
-      const auto text = warning + ". The keyspace is empty at the other nodes";
-      if (format_ == Format::kRdb) {
-        rdb::put_property(piece_, Bytes(rdb::kNoteProperty).append(text));
-      } else {
-        encoder_.add(BackupNote{text}, piece_);
-      }
     }
   }
   if (format_ == Format::kBackup) {

@@ -45,7 +45,7 @@ struct BackupWarning {
 struct BackupEnd {};
 
 // Names a replica that could not be checked, of a keyspace that is empty at all others. The backup
-// counts as complete. From cluster version 21 on.
+// counts as complete. Only release 0.9.0 writes it.
 struct BackupNote {
   ByteView text;
 };

@@ -46,7 +46,7 @@ LeaderlessCopy::LeaderlessCopy(const Deps& deps, const KeyspaceTable& keyspaces,
                                std::set<std::string> probed)
     : deps_(deps), conn_(conn), probed_(std::move(probed)) {
   for (const auto& keyspace : keyspaces.keyspaces) {
-    if (keyspace.leaderless()) {
+    if (keyspace.leaderless() && !keyspace.use.is_unused()) {
       for (const auto id : partitions_of(keyspace)) {
         plan_.add({id});
       }
@@ -311,10 +311,10 @@ void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, ByteVie
   missing_.try_emplace({keyspace.name, node}, reason);
 }
 
-std::vector<std::string> LeaderlessCopy::warnings(bool with_keys) const {
+std::vector<std::string> LeaderlessCopy::warnings() const {
   std::vector<std::string> texts;
   for (const auto& [replica, reason] : missing_) {
-    if (!without_quorum_.contains(replica.first) || may_have_keys(replica.first) != with_keys) {
+    if (!without_quorum_.contains(replica.first)) {
       continue;
     }
     texts.push_back(fmt::format("keyspace '{}' may lack writes that only node {} had: {}",

@@ -43,9 +43,8 @@ class LeaderlessCopy {
   // A long message from or to the peer is making progress, and its page may be that or behind it.
   void on_transfer(NodeId peer, Instant since);
   bool may_have_keys(const std::string& keyspace) const { return with_keys_.contains(keyspace); }
-  // One for each replica that was not read completely and may alone have an acknowledged write:
-  // either in the keyspaces that have keys, or in those that seem to have none.
-  std::vector<std::string> warnings(bool with_keys) const;
+  // One for each replica that was not read completely and may alone have an acknowledged write.
+  std::vector<std::string> warnings() const;
 
  private:
   struct AskedRange {

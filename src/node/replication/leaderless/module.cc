@@ -10,7 +10,8 @@ LeaderlessModule::LeaderlessModule(const Deps& deps)
       operations{deps.runtime, deps.sessions, deps.cluster.clock, deps.cluster.keyspaces,
                  replica,      tokens,        deps.scripts,       fencing},
       coordinator({deps.runtime, deps.sessions, deps.pipeline, deps.meta, deps.cluster.clock,
-                   deps.cluster.keyspaces, replica}) {
+                   deps.cluster.keyspaces, replica}),
+      first_write(deps.runtime, deps.cluster, deps.meta, replica) {
   auto& handlers = deps.handlers;
   coordinator.bind(handlers);
 }

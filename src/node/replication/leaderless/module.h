@@ -9,6 +9,7 @@
 #include "node/base/session/sessions.h"
 #include "node/replication/leaderless/coordinator.h"
 #include "node/replication/leaderless/fencing.h"
+#include "node/replication/leaderless/first_write.h"
 #include "node/replication/leaderless/leaderless.h"
 #include "node/replication/leaderless/operation.h"
 #include "node/replication/leaderless/session_tokens.h"
@@ -35,6 +36,7 @@ struct LeaderlessModule {
   SessionTokens tokens;
   LeaderlessOperation::Deps operations;
   Coordinator coordinator;
+  FirstWrite first_write;
 };
 
 }  // namespace kvorum::node

@@ -174,8 +174,7 @@ void Backups::check_restore(const BackupFile& file, const Ledger::Contents& surv
               fmt::format("it has {} entries, and the backup {}", contents.entries.size(),
                           file.entries.size()));
   }
-  // A note that the original still has was on one of its replicas during the backup. A keyspace
-  // that is empty at all reached replicas gets no warning.
+  // A note that the original still has was on one of its replicas during the backup.
   for (const auto& note : ledger_.notes_before(file.start)) {
     if (file.has_notes && !file.has_warning && surviving.notes.contains(note) &&
         !contents.notes.contains(note)) {
