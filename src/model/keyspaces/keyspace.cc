@@ -393,21 +393,6 @@ std::string durability_word(const Keyspace& keyspace) {
   return keyspace.flush_ms == 0 ? "fsync" : fmt::format("interval:{}ms", keyspace.flush_ms);
 }
 
-const Keyspace* KeyspaceTable::find(KeyspaceId id) const {
-  if (id.value() < keyspaces.size() && keyspaces[id.value()].id == id) {
-    return &keyspaces[id.value()];  // no lower number is unused
-  }
-  const auto at = std::ranges::lower_bound(keyspaces, id, {}, &Keyspace::id);
-  return at == keyspaces.end() || at->id != id ? nullptr : &*at;
-}
-
-const Keyspace* KeyspaceTable::find(ByteView name_or_number) const {
-  const auto at = std::find_if(keyspaces.begin(), keyspaces.end(), [&](const Keyspace& keyspace) {
-    return name_or_number == keyspace.name || name_or_number == std::to_string(keyspace.id.value());
-  });
-  return at == keyspaces.end() ? nullptr : &*at;
-}
-
 Keyspace& KeyspaceTable::add(Keyspace keyspace) {
   std::optional<KeyspaceId> id;
   if (keyspace.id != KeyspaceId(0) && find(keyspace.id) == nullptr) {
