@@ -25,7 +25,7 @@ SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",
                          "TransactionSize.*:KeyspaceLayout.*:"
                          "Credentials.AnUnseen*:UsersOfNodes.APasswordCloses*:FixedSettings.*:"
                          "DroppedKeyspaceTest.ItsNumber*:"
-                         "*Rewrites.*:HostChangeTest.WritesAvoid*"
+                         "ClusterClockTest.*:*Rewrites.*:HostChangeTest.WritesAvoid*"
                          ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
             "store-test": "Staged.*:ReplacedData.*"}
 # The audit must catch these too, without the invariants and the history checker, in these runs.

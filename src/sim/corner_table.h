@@ -433,6 +433,8 @@ inline constexpr Corner kCommonCorners[] = {
     {"distant-expiry", "expiry_keys=12 expiry_delay_ms=100 offset_ms=50 faults_end_ms=20000"},
     // All wall clocks step together, and all nodes restart.
     {"clock-steps", "operations=0 clock_steps=4 faults_end_ms=0"},
+    // Some wall clocks are wrong, also while a node is down, and are corrected during an outage.
+    {"wrong-clocks", "nodes=3 operations=0 wrong_clocks=2 faults_end_ms=0"},
     // A restore and a recovery go back to log indexes that clients have seen.
     {"carried-versions",
      "nodes=5 clients=1 operations=100 think_us=40000 version_ms=20 backup_ms=700 "

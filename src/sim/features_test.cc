@@ -94,6 +94,10 @@ TEST(FeaturesTest, NodesWithoutAReplicaServeAllClients) {
   }
 }
 
+TEST(FeaturesTest, WrongClocksExpireNoKeyEarly) {
+  EXPECT_EQ(run_seeds(1, "corner=wrong-clocks")["wrong clocks checked"], 4U);
+}
+
 TEST(FeaturesTest, ASubscriberGetsTheResultThatItsReadMissed) {
   EXPECT_GT(run_seeds(1, "corner=awaited-results")["results awaited"], 0U);
 }

@@ -297,8 +297,8 @@ void Scripts::fence(std::int64_t revision, std::int64_t flushed_at) {
   }
 }
 
-std::int64_t Scripts::next_moment(WallMs system_time) {
-  moment_ = std::max(1000 * system_time.value(), moment_ + 1);
+std::int64_t Scripts::next_moment(std::int64_t earliest_us) {
+  moment_ = std::max(earliest_us, moment_ + 1);
   moment_dirty_ = true;
   return moment_;
 }

@@ -94,7 +94,7 @@ class Scripts {
   void fence(std::int64_t revision, std::int64_t flushed_at);
 
   // Log time in microseconds. It rises with each script that asks: some use it as a name.
-  std::int64_t next_moment(WallMs system_time);
+  std::int64_t next_moment(std::int64_t earliest_us);
   std::int64_t moment() const { return moment_; }
 
   static bool has(ByteView row_key);

@@ -198,8 +198,8 @@ class Caller final : public script::v5::Host {
 
   void tell_time(ReplyWriter& reply) {
     if (!moment_) {
-      moment_ =
-          step_.target != nullptr ? step_.scripts.next_moment(step_.now) : 1000 * step_.now.value();
+      const auto now_us = 1000 * step_.now.value();
+      moment_ = step_.target != nullptr ? step_.scripts.next_moment(now_us) : now_us;
     }
     constexpr std::int64_t kSecond = 1'000'000;
     reply.array(2);

@@ -207,8 +207,7 @@ void Machine::finish_rewrite(Generation copy) {
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  const bool is_timed = record.timed_version != Version() || record.clock_offset.ms != 0 ||
-                        record.clock_offset.slow_base_us != 0;
+  const bool is_timed = record.timed_version != Version() || record.clock_offset != ClockOffset();
   const bool versioned = record.cluster_version != 0 || record.digest || is_timed;
   put_fixed(bytes, is_timed        ? kTimedRecordFormat
                    : record.digest ? kDigestRecordFormat
@@ -230,10 +229,7 @@ Bytes Machine::encode(const Record& record) {
   }
   if (is_timed) {
     put_fixed(bytes, record.timed_version.packed);
-    put_fixed(bytes, record.clock_offset.ms);
-  }
-  if (record.clock_offset.slow_base_us != 0) {
-    put_fixed(bytes, record.clock_offset.slow_base_us);
+    record.clock_offset.append_to(bytes);
   }
   return bytes;
 }
@@ -258,8 +254,7 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   }
   if (is_timed) {
     record.timed_version = {reader.fixed<std::uint64_t>()};
-    record.clock_offset.ms = reader.fixed<std::int64_t>();
-    record.clock_offset.slow_base_us = reader.rest().empty() ? 0 : reader.fixed<std::int64_t>();
+    record.clock_offset = ClockOffset::read(reader);
   }
   return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }

@@ -54,12 +54,19 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   table.collect_touched_keys(true);
   table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
-  if (const auto offset = ClockOffset::of(entry)) {
-    if (offset->ms < table.clock_offset().ms) {  // a script's TIME must not fall
-      state_->scripts.next_moment(table.clock_offset().to_system(state_->log_time));
-    }
+  if (const auto step = ClockStep::of(entry)) {
+    CHECK(is_readable_version(step->version),
+          "entry {} needs cluster version {}: start a newer program", entry.index.value(),
+          step->version);
+    state_->cluster_version = std::max(state_->cluster_version, step->version);
     auto stepped = table.clock_offset();
-    stepped.step_to(offset->ms, state_->log_time);
+    if (step->offset_ms < stepped.ms) {  // a script's TIME must not fall
+      state_->scripts.next_moment(stepped.ordered_script_us(state_->log_time));
+    }
+    stepped.apply(*step, state_->log_time);
+    if (KVORUM_MUTANT(kScriptTimeStops)) {
+      stepped.slow_base_us = 0;
+    }
     table.set_clock_offset(stepped);
   }
   state_->versions.begin_entry(entry.index, state_->log_time);

@@ -114,7 +114,7 @@ TEST_F(DumpTest, DumpReturnsOnlyWhatRestoreTakesUnderTheSameMemoryLimit) {
 
 TEST_F(DumpTest, PayloadsAndExportsHaveSystemTimes) {
   const ClockOffset offset{500'000};
-  log_.apply(offset.encode(), EntryType::kEmpty);
+  log_.apply(ClockStep{offset.ms}.encode(), EntryType::kEmpty);
   ASSERT_EQ(run("HSETEX h PX 7000 FIELDS 1 f v"), ":1");
   ASSERT_EQ(run("XADD s * f v"), "\"1500000-0\"");
   run("XGROUP CREATE s g 0");
@@ -135,7 +135,7 @@ TEST_F(DumpTest, PayloadsAndExportsHaveSystemTimes) {
     EXPECT_THAT(file, HasSubstr(encoded));
   }
 
-  log_.apply(ClockOffset{502'000}.encode(), EntryType::kEmpty);
+  log_.apply(ClockStep{502'000}.encode(), EntryType::kEmpty);
   EXPECT_EQ(run("HPTTL h FIELDS 1 f"), "[:7000]");
   ASSERT_EQ(
       run(Spec{

@@ -60,7 +60,7 @@ void apply_effect(const Command& effect, Machine::State& state, Version version)
       }
       return;
     case Op::kScriptTime:
-      state.scripts.next_moment(state.table.clock_offset().to_system(state.log_time));
+      state.scripts.next_moment(state.table.clock_offset().ordered_script_us(state.log_time));
       return;
     default:
       state.execute(effect, KeyRef(effect.args.empty() ? ByteView() : effect.args[0]),

@@ -471,7 +471,7 @@ void ScriptHost::walk_keys(const Command& command, std::span<const ByteView> arg
 // Each script that writes sees a later time than the one before it: some use it as a name.
 void ScriptHost::reply_time(ReplyWriter& reply) {
   if (!time_) {
-    time_ = 1000 * runner_.state_.table.clock_offset().to_system(runner_.now_).value();
+    time_ = runner_.state_.table.clock_offset().ordered_script_us(runner_.now_);
     time_ = std::max(*time_, runner_.script_time_);  // the system clocks may have stepped back
     if (is_write(command_.op)) {
       time_ = runner_.script_time_ = std::max(*time_, runner_.script_time_ + 1);

@@ -33,7 +33,7 @@ Now ClusterClock::now() const {
   if (time < confirmed_ && confirmed_ - time <= runtime_.options().max_clock_skew_ms) {
     time = confirmed_;
   }
-  return {now.mono, meta_.clock().known() ? time : std::max(time, offset().to_log(now.wall))};
+  return {now.mono, meta_.clock().known() ? time : offset().estimate_log_time(now.wall, time)};
 }
 
 void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now) {
@@ -62,6 +62,11 @@ void ClusterClock::follow(LogClock& clock, const raft::Message& message, Now now
       return;
     }
   }
+  // Log time travels rounded down. Nodes that restart in turn copy it from each other, and would
+  // lose a millisecond each time. The error below includes what this adds.
+  if (guess > reading && guess <= reading + kRoundingErrorMs && !KVORUM_MUTANT(kRoundingAddsUp)) {
+    reading = guess;
+  }
   // Without a leader, an earlier time confirms nothing, because its sender may lag too.
   const bool lags =
       clock.runs() && !meta_.raft().leader() && clock.at(now.mono) - reading > kRoundingErrorMs;
@@ -80,9 +85,10 @@ std::optional<std::int64_t> ClusterClock::error_ms() const {
   return raft.role() == raft::Role::kLeader ? 0 : error_ms_;
 }
 
-// A peer is off by at most its round trip to the leader. The detour via this node stands in for it.
+// A peer is off by at most its round trip to the leader, and by what follow() adds for rounding.
+// The detour via this node stands in for that round trip.
 std::int64_t ClusterClock::error_to_peers_ms() const {
-  return error_ms().value_or(0) + 2 * walls_.longest_round_trip() / 1ms;
+  return error_ms().value_or(0) + 2 * walls_.longest_round_trip() / 1ms + kRoundingErrorMs;
 }
 
 void ClusterClock::on_leaderless_message(const dynamo::Message& message) {
@@ -126,13 +132,27 @@ void ClusterClock::on_leader_time(Term term, WallMs log_time) {
 }
 
 std::optional<WallMs> ClusterClock::estimate_time(const std::vector<NodeId>& nodes,
-                                                  ClockOffset of_partition, Now now) const {
-  const auto& clock = meta_.clock();
-  if (clock.runs()) {
-    return clock.at(now.mono);  // the partition's offset may be from before a step of the clocks
+                                                  const ClockOffset& of_partition, WallMs stamp,
+                                                  Now now) const {
+  if (const auto& clock = meta_.clock(); clock.runs()) {
+    // The partition's offset may be from before a step of the clocks. But its log time may also
+    // have fallen behind that of group 0 in an earlier outage.
+    const auto time = clock.at(now.mono);
+    return nearer_to(stamp, time, of_partition.estimate_log_time(offset().to_system(time), stamp));
   }
   const auto system = walls_.of_most(nodes, now);
-  return system ? std::optional(of_partition.to_log(*system)) : std::nullopt;
+  if (!system) {
+    return std::nullopt;
+  }
+  return KVORUM_MUTANT(kLastOffsetOnly) ? of_partition.to_log(*system)
+                                        : of_partition.estimate_log_time(*system, stamp);
+}
+
+std::optional<WallMs> ClusterClock::estimate_first_time(const std::vector<NodeId>& nodes,
+                                                        Now now) const {
+  const auto& clock = meta_.clock();
+  return clock.runs() ? clock.at(now.mono)
+                      : estimate_time(nodes, offset(), clock.reached(now.mono), now);
 }
 
 void ClusterClock::check_skew() {

@@ -49,9 +49,12 @@ class ClusterClock {
   // For each message from the leader of group 0.
   void on_leader_time(Term term, WallMs log_time);
 
-  // For a partition whose log time no node knows, and which has that offset.
-  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, ClockOffset of_partition,
-                                      Now now) const;
+  // For a partition whose log time no node knows, and whose log has reached `stamp`. Of several
+  // possible times, it returns one that expires no key early.
+  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes,
+                                      const ClockOffset& of_partition, WallMs stamp, Now now) const;
+  // For a new partition: the log time of group 0.
+  std::optional<WallMs> estimate_first_time(const std::vector<NodeId>& nodes, Now now) const;
 
   // Logs when this node's wall clock starts or stops differing from the majority's.
   void check_skew();

@@ -83,8 +83,26 @@ TEST_F(ClusterClockTest, AnUnmeasuredAgeNeverTakesTheClockPastTheWallClock) {
   EXPECT_EQ(ahead_ms(), 1'000 - kDelayMs);
 }
 
+TEST_F(ClusterClockTest, TheWallClockMakesUpOnlyForRounding) {
+  for (const std::int64_t lag_ms : {1, 2, 3}) {
+    log_clock = LogClock();
+    receive(kDelayMs, 0, -lag_ms);
+    EXPECT_EQ(ahead_ms(), lag_ms <= 2 ? 0 : -lag_ms);
+  }
+}
+
+TEST_F(ClusterClockTest, APartitionThatLagsGroup0DoesNotJumpToItsTime) {
+  const std::vector<NodeId> nodes = {kLeader};
+  meta.mutable_clock().steer(std::nullopt, now().mono);
+  meta.mutable_clock().reach(now().wall, now().mono);
+  EXPECT_EQ(cluster.clock.estimate_first_time(nodes, now()), now().wall);
+  const auto lagging = now().wall + -60'000;
+  EXPECT_EQ(cluster.clock.estimate_time(nodes, ClockOffset{60'000}, lagging + -500, now()),
+            lagging);
+}
+
 TEST_F(ClusterClockTest, PeersMayBeOffByTheirRoundTrips) {
-  EXPECT_EQ(cluster.clock.error_to_peers_ms(), 4 * kDelayMs);
+  EXPECT_EQ(cluster.clock.error_to_peers_ms(), 4 * kDelayMs + 2);
 }
 
 }  // namespace

@@ -20,6 +20,8 @@ class LogClock {
   LogClock(WallMs last, Instant now);
 
   WallMs at(Instant now) const;
+  // Before it runs: the last stamp plus the time since the start, without any estimate.
+  WallMs reached(Instant now) const { return at(now) + -(estimated_ / 1ms); }
   // Not after a start, until somebody who knows log time was heard, or this node leads.
   bool runs() const { return runs_; }
   // Whether it is at least what most wall clocks say.

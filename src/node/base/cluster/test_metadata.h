@@ -42,6 +42,7 @@ class FakeMetadataGroup final : public MetadataGroup {
   raft::Raft& mutable_raft() override { return *raft_; }
   const kv::Machine& machine() const override { return machine_; }
   const LogClock& clock() const override { return clock_; }
+  LogClock& mutable_clock() { return clock_; }
   Outbox& outbox() override { return outbox_; }
   void request_checkpoint() override {}
   Index durable_applied() const override { return machine_.applied(); }

@@ -5,6 +5,7 @@
 #include "kv/commands/opcodes.h"
 #include "kv/machine/evaluation/effects.h"
 #include "kv/machine/machine.h"
+#include "model/clock_offset.h"
 #include "node/base/version.h"
 
 namespace kvorum::node {
@@ -82,6 +83,8 @@ std::uint32_t version_needed(const store::Batch& batch) {
       for (const auto& entry : append->entries) {
         if (entry.type == EntryType::kCommands) {
           version = std::max(version, version_of_runs(*entry.payload));
+        } else if (const auto step = ClockStep::of(entry)) {
+          version = std::max(version, step->version);
         }
       }
     } else if (const auto* put = std::get_if<store::PutPartition>(&operation)) {

@@ -147,7 +147,8 @@ WallClocks::Age WallClocks::age(NodeId node, WallMs wall, Now now) const {
           found->second.round_trip.has_value()};
 }
 
-std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Now now) const {
+boost::container::small_vector<Duration, 8> WallClocks::estimates(const std::vector<NodeId>& nodes,
+                                                                  Now now) const {
   boost::container::small_vector<Duration, 8> known;
   for (const auto node : nodes) {
     if (node == self_) {
@@ -156,13 +157,25 @@ std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Now 
       known.push_back(estimate(found->second, now));
     }
   }
-  const auto majority = nodes.size() / 2 + 1;
-  if (known.size() < majority) {
-    return std::nullopt;
+  std::ranges::sort(known, std::greater<>());
+  return known;
+}
+
+std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Now now) const {
+  const auto known = estimates(nodes, now);
+  const auto last = nodes.size() / 2;  // of a majority
+  return last < known.size() ? std::optional(WallMs(known[last] / 1ms)) : std::nullopt;
+}
+
+bool WallClocks::majority_agrees(const std::vector<NodeId>& nodes, Duration tolerance,
+                                 Now now) const {
+  const auto known = estimates(nodes, now);
+  for (std::size_t first = 0, last = nodes.size() / 2; last < known.size(); ++first, ++last) {
+    if (known[first] - known[last] <= tolerance) {
+      return true;
+    }
   }
-  const auto last = known.begin() + static_cast<std::ptrdiff_t>(majority - 1);
-  std::nth_element(known.begin(), last, known.end(), std::greater<>());
-  return WallMs(*last / 1ms);
+  return false;
 }
 
 Duration WallClocks::longest_round_trip() const {

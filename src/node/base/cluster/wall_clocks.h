@@ -9,6 +9,7 @@
 #pragma once
 
 #include <boost/container/flat_map.hpp>
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -46,6 +47,9 @@ class WallClocks {
   // The latest time that a majority of these nodes' clocks has reached: of three clocks the middle
   // one. Empty if fewer are known.
   std::optional<WallMs> of_most(const std::vector<NodeId>& nodes, Now now) const;
+  // Whether the clocks of a majority of these nodes are within `tolerance` of each other. If so,
+  // of_most() is one of them.
+  bool majority_agrees(const std::vector<NodeId>& nodes, Duration tolerance, Now now) const;
   // The longest of the latest round trips to all peers.
   Duration longest_round_trip() const;
 
@@ -76,6 +80,9 @@ class WallClocks {
   Interval interval(const Peer& peer) const;
   // Returns the time since the Unix epoch.
   Duration estimate(const Peer& peer, Now now) const;
+  // Of those nodes whose clocks are known, the latest first.
+  boost::container::small_vector<Duration, 8> estimates(const std::vector<NodeId>& nodes,
+                                                        Now now) const;
 
   NodeId self_;
   Duration assumed_round_trip_;

@@ -56,6 +56,18 @@ TEST(WallClocks, AMajorityDecides) {
   EXPECT_EQ(clocks.of_most({kSelf, NodeId(2), NodeId(3)}, now), kStart + 7'003);
 }
 
+TEST(WallClocks, TwoDifferentClocksAreNoMajority) {
+  WallClocks clocks(kSelf, kAssumedRoundTrip);
+  const std::vector<NodeId> nodes = {kSelf, NodeId(2), NodeId(3)};
+  const Now now{Instant(5s), kStart};
+  EXPECT_FALSE(clocks.majority_agrees(nodes, 1s, now));
+  clocks.on_handshake(NodeId(2), kStart + -60'000, now.mono);
+  EXPECT_FALSE(clocks.majority_agrees(nodes, 1s, now));
+  clocks.on_handshake(NodeId(3), kStart + -61'000, now.mono);
+  EXPECT_TRUE(clocks.majority_agrees(nodes, 1s, now));
+  EXPECT_FALSE(clocks.majority_agrees(nodes, 999ms, now));
+}
+
 TEST(WallClocks, AnInvalidClockCausesNoOverflow) {
   for (const auto wall : {WallMs(INT64_MAX), WallMs(INT64_MIN)}) {
     WallClocks clocks(kSelf, kAssumedRoundTrip);

@@ -2,10 +2,10 @@
 // offset for a difference of over a second, and steers the log clock for a smaller one.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "base/time.h"
-#include "model/clock_offset.h"
 
 namespace kvorum::node {
 
@@ -36,11 +36,11 @@ class ClockKeeper {
     differs_since_ = differs_since_.value_or(time.now);
     if (is_near(time.own, time.majority) || is_near(time.cluster, time.majority) ||
         time.now - *differs_since_ >= kConfirmation) {
-      wanted_ = ClockOffset{time.majority - time.log_time};
+      wanted_ = time.majority - time.log_time;
     }
   }
   // The offset that should be logged.
-  const std::optional<ClockOffset>& wanted() const { return wanted_; }
+  std::optional<std::int64_t> wanted_ms() const { return wanted_; }
 
  private:
   static bool is_near(WallMs a, WallMs b) {
@@ -48,7 +48,7 @@ class ClockKeeper {
   }
 
   std::optional<Instant> differs_since_;
-  std::optional<ClockOffset> wanted_;
+  std::optional<std::int64_t> wanted_;
 };
 
 }  // namespace kvorum::node

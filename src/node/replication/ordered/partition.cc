@@ -413,7 +413,7 @@ void Partition::propose(Output& out, Now now) {
     proposer_.wait_for_disk();
   }
   if (!evaluator_.is_evaluating()) {
-    group_.propose_offset(now);
+    group_.propose_offset(deps_.version, now);
   }
   proposer_.drain(evaluator_, out, now);
   // The evaluator's own entries expire what is due, but its scripts wait for a backlog of fields.
@@ -553,7 +553,7 @@ void Partition::apply() {
         // Other databases use this script too. The round announces the commit before a heartbeat.
         read_index_.request(ConnId(), at);
       }
-      if (ClockOffset::of(entry)) {
+      if (ClockStep::of(entry)) {
         checkpointer_.require();  // a restart estimates log time before it has replayed the log
       }
       if (state_.machine->take_digest_mismatch()) {

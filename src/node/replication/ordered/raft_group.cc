@@ -6,11 +6,13 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "model/clock_offset.h"
 #include "model/cluster/meta.h"
 
 namespace kvorum::node {
 namespace {
 
+constexpr FeatureVersion kOffsetHistorySince(ClockStep::kHistoryVersion);
 // Election time-outs that others may be without the leader that this node hears.
 constexpr int kUnledPatience = 3;
 constexpr Duration kComplaintInterval = 10s;
@@ -41,8 +43,13 @@ Now RaftGroup::log_now(Now now) {
   if (!clock_.runs()) {
     // A new partition begins at the log time of group 0, so its versions follow all earlier ones.
     const auto& machine = *state_.machine;
-    const auto offset = machine.applied() ? machine.clock_offset() : cluster_clock_.offset();
-    clock_.jump(cluster_clock_.estimate_time(core_->config().voters, offset, now), now.mono);
+    const auto& voters = core_->config().voters;
+    const bool is_new =
+        id_ != kMetaPartition && (!machine.applied() || core_->last_stamp() == WallMs());
+    clock_.jump(is_new ? cluster_clock_.estimate_first_time(voters, now)
+                       : cluster_clock_.estimate_time(voters, machine.clock_offset(),
+                                                      clock_.reached(now.mono), now),
+                now.mono);
   }
   return {now.mono, clock_.at(now.mono)};
 }
@@ -54,7 +61,8 @@ void RaftGroup::advance_clock(Now now) {
     offset_index_ = Index();
     return;
   }
-  auto target = cluster_clock_.walls().of_most(core_->config().voters, now);
+  const auto& voters = core_->config().voters;
+  auto target = cluster_clock_.walls().of_most(voters, now);
   const auto offset = state_.machine->clock_offset();
   if (!target) {
     keeper_ = {};
@@ -63,7 +71,13 @@ void RaftGroup::advance_clock(Now now) {
     if (keeper_.agrees(offset.to_system(log_time), *target)) {
       target = offset.to_log(*target);
     } else {
-      keeper_.on_difference({now.mono, log_time, *target, now.wall, cluster_clock_.system_time()});
+      if (cluster_clock_.walls().majority_agrees(voters, ClockKeeper::kMaxSteeredMs * 1ms, now) ||
+          KVORUM_MUTANT(kOffsetOfOneClock)) {
+        keeper_.on_difference(
+            {now.mono, log_time, *target, now.wall, cluster_clock_.system_time()});
+      } else {
+        keeper_ = {};
+      }
       target.reset();
     }
   } else {
@@ -72,10 +86,14 @@ void RaftGroup::advance_clock(Now now) {
   clock_.steer(target, now.mono);
 }
 
-void RaftGroup::propose_offset(Now now) {
-  if (const auto& offset = keeper_.wanted();
-      offset && state_.machine->applied() >= offset_index_ &&
-      core_->propose(EntryType::kEmpty, share(offset->encode()), NodeId(), log_now(now))) {
+void RaftGroup::propose_offset(const VersionGate& version, Now now) {
+  const auto offset_ms = keeper_.wanted_ms();
+  if (!offset_ms || state_.machine->applied() < offset_index_) {
+    return;
+  }
+  const ClockStep step{*offset_ms,
+                       version.allows(kOffsetHistorySince) ? ClockStep::kHistoryVersion : 0};
+  if (core_->propose(EntryType::kEmpty, share(step.encode()), NodeId(), log_now(now))) {
     offset_index_ = core_->last_index();
   }
 }

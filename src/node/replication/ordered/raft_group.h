@@ -9,6 +9,7 @@
 #include "node/base/cluster/clock.h"
 #include "node/base/cluster/log_clock.h"
 #include "node/base/cluster/membership.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/output.h"
 #include "node/base/runtime.h"
 #include "node/replication/ordered/applied_state.h"
@@ -39,7 +40,7 @@ class RaftGroup {
   Now log_now(Now now);
   void advance_clock(Now now);
   // Logs a new ClockOffset if the system clocks have stepped.
-  void propose_offset(Now now);
+  void propose_offset(const VersionGate& version, Now now);
   // The latest that the leader's log clock can read now. A follower's copy lags behind it.
   WallMs latest_time(Instant now) const;
   // The longest round trip to a voter, without load.

@@ -138,8 +138,8 @@ std::vector<std::string> Status::configuration_notes() const {
   std::vector<std::string> notes;
   if (const auto seconds = deps_.clock.stepped_back_ms() / 1000; seconds > 0) {
     notes.push_back(fmt::format(
-        "the system clocks have stepped back, so stream IDs and TIME in scripts may be ahead of "
-        "them for {} more seconds",
+        "the system clocks have stepped back, so stream IDs may be ahead of them for {} more "
+        "seconds, and TIME in scripts for longer",
         seconds));
   }
   for (const auto* placed : deps_.metadata.placed_keyspaces()) {

@@ -119,6 +119,7 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
   for (const std::int64_t step : {10 * kMinutes, -10 * kMinutes}) {
     TestCluster cluster(3);
     const auto at = cluster.wait_leader();
+    cluster.run_for(2s);  // for the newest cluster version
     ASSERT_EQ(cluster.ask(at, "SET relative v EX 300"), "OK");
     const auto before_step = cluster.now().wall.value();
     for (std::uint32_t id = 1; id <= 3; ++id) {
@@ -144,8 +145,9 @@ TEST(Clocks, AbsoluteTimesFollowAStepOfAllClocks) {
     EXPECT_THAT(first_number(cluster.ask(at, "HPTTL h FIELDS 1 f")), near(kMinutes, 1000));
     EXPECT_EQ(cluster.ask(at, "HPEXPIRETIME h FIELDS 1 f"), "[" + deadline + "]");
     EXPECT_THAT(first_number(cluster.ask(at, "TIME")), near(wall() / 1000, 2));
+    const auto slowed = before_step + (wall() - step - before_step) * 9 / 10;
     EXPECT_THAT(first_number(cluster.ask(at, "EVAL return(redis.call('TIME')) 0")),
-                near(std::max(wall(), before_step + 2'000) / 1000, 2));  // it never falls
+                near(std::max(wall(), slowed) / 1000, 2));  // it never falls
     EXPECT_THAT(first_number(cluster.ask(at, "XADD s * f v")), near(wall(), 1000));
   }
 }
@@ -183,9 +185,10 @@ TEST(Clocks, TheTimeOfLeaderlessScriptsRisesAcrossStepsBackNodesAndRestarts) {
     cluster.run_for(5s);
     expect_later(2);
   }
-  cluster.run_for(18s);
+  const auto before_us = last_us;
+  cluster.run_for(9s);
   expect_later(1);
-  EXPECT_THAT(last_us / 1000, near(cluster.now(cluster.node(1)).wall.value(), 1000));
+  EXPECT_THAT((last_us - before_us) / 1000, near(9'000, 500));
 }
 
 TEST(Clocks, ALeaderlessReplicaThatIsAheadDropsNothingThatLives) {
