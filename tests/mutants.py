@@ -24,7 +24,7 @@ SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",
             "node-test": "Founders.*:*.TwoZones*:CompleteReplicas.*:Redundancy.*AdvisesNoRecovery:"
                          "TransactionSize.*:KeyspaceLayout.*:"
                          "Credentials.AnUnseen*:UsersOfNodes.APasswordCloses*:FixedSettings.*:"
-                         "DroppedKeyspaceTest.ItsNumber*:"
+                         "DroppedKeyspaceTest.ItsNumber*:CopiedDirectory.*:"
                          "ClusterClockTest.*:*Rewrites.*:HostChangeTest.WritesAvoid*"
                          ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
             "store-test": "Staged.*:ReplacedData.*"}

@@ -232,6 +232,10 @@ Context Core::implied_context(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->merges() ? found->stable.cut() : Context();
 }
+Context Core::stable_cut(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr ? found->stable.cut() : Context();
+}
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->mine ? found->cover.all() : Context();

@@ -415,6 +415,7 @@ class Core {
   // With conflict=merge: the writes that every record here has seen, even if its context no longer
   // says so. Otherwise empty.
   Context implied_context(PartitionId partition) const;
+  Context stable_cut(PartitionId partition) const;  // every replica has these writes
   Context cover(PartitionId partition) const;
   std::uint64_t cover_of(PartitionId partition, ReplicaId origin) const;  // one entry of it
   // A replica whose cover of this node reaches this counter has every write that this node has

@@ -100,6 +100,7 @@ Result<void> Replica::restore(const store::Store& store) {
   return cluster_.version.open(store)
       .and_then([&] { return cluster_.membership.open(store); })
       .and_then([&] { return members_.rollback.open(store); })
+      .and_then([&] { return members_.copy.open(store); })
       .and_then([&] {
         cluster_.metadata.begin({}, cluster_.membership.founders());
         return cluster_.bootstrap.open(store);
@@ -210,6 +211,7 @@ void Replica::drain(Output& out, Now now) {
   query_.server.continue_scans();
   pubsub_.announce_commits();
   scripts_.checker.drain();
+  backup_.rescue_writes();
   // Rounds.
   store::Batch batch;
   for (int round = 0; run_round(out, batch, round == 0); ++round) {
@@ -264,6 +266,7 @@ void Replica::persist(store::Batch& batch) {
   cluster_.bootstrap_settings.persist(batch);
   auth_.users.persist(batch);
   cluster_.version.persist(batch);
+  members_.copy.persist(batch);
   members_.rollback.persist(batch);
   members_.completion.persist(batch);
 }

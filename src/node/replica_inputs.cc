@@ -153,7 +153,7 @@ void Replica::step(NodeId from, PartitionId id, const raft::Message& message, No
                                             message.type == raft::MessageType::kHeartbeatReply);
   auto* partition = partitions_.find(id);
   if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
-      !members_.rollback.is_fenced() && disk_.reserve(message)) {
+      !members_.rollback.is_fenced() && members_.copy.admit(*partition) && disk_.reserve(message)) {
     if (message.wall != WallMs()) {
       cluster_.clock.walls().on_reading(from, message.wall, now.mono);
     }

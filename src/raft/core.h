@@ -59,6 +59,7 @@ class Raft::Core {
   void transfer(NodeId target, Now now);
   void stand(Now now);
   void skip(Term term, Now now);
+  void inherit(const Tombstone& promises, Now now);
   void take_over(const Config& config, Term term, Now now);
   void moving(NodeId node, Instant since, Now now);
   void expect_large_write(std::size_t bytes, Now now);

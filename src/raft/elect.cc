@@ -333,6 +333,18 @@ void Raft::Core::skip(Term term, Now now) {
   }
 }
 
+// Unlike skip(), it does not depose the leader of that term.
+void Raft::Core::inherit(const Tombstone& promises, Now now) {
+  now_ = now;
+  if (promises.term > term_) {
+    become_follower(promises.term, NodeId());
+  }
+  if (term_ && promises.term == term_ && !vote_) {
+    vote_ = options_.self;
+  }
+  deleted_end_ = std::max(deleted_end_, std::pair(promises.last_term, promises.last_index));
+}
+
 void Raft::Core::transfer(NodeId target, Now now) {
   now_ = now;
   if (role_ != Role::kLeader || transfer_) {

@@ -73,6 +73,7 @@ void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::set_loading(bool is_loading) { core_->set_loading(is_loading); }
 void Raft::stand(Now now) { core_->stand(now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
+void Raft::inherit(const Tombstone& promises, Now now) { core_->inherit(promises, now); }
 void Raft::take_over(const Config& config, Term term, Now now) {
   core_->take_over(config, term, now);
 }

@@ -237,6 +237,9 @@ class Raft {
   void stand(Now now);
   // Votes in no term up to this one: a disk that was lost may have held such a vote.
   void skip(Term term, Now now);
+  // Keeps the promises that a lost state of this disk may have made: no vote in a term up to that
+  // one, and none for a log that ends before that one. Repeating it changes nothing.
+  void inherit(const Tombstone& promises, Now now);
 
   // After the loss of a majority: appends a configuration in which this node alone votes, and
   // stands for election. Safe only if no other node uses, or will ever use, a term from `term` on

@@ -88,6 +88,10 @@ inline constexpr Corner kRareCorners[] = {
 
 // Short runs of situations that a sweep meets anyway, but only in some of its seeds.
 inline constexpr Corner kCommonCorners[] = {
+    // A node starts from an older copy of its disk, beside a node that cannot know that.
+    {"older-copy", "clients=2 operations=100 older_copy=1 vote_again_ms=2000"},
+    // A node is fenced with a write that only it has.
+    {"fenced-writes", "clients=2 operations=100 fenced_writes=1 fence_ms=5000"},
     // Leaders change often, and power failures lose what was not synced.
     {"crashes",
      "clients=8 operations=2000 keys=4 think_us=20000 give_up_ms=300 pipeline=4 once_percent=40 "

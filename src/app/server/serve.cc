@@ -11,6 +11,8 @@
 
 #include "app/common/config/trust.h"
 #include "app/common/draw.h"
+#include "app/common/host/archive_files.h"
+#include "app/common/host/birth_file.h"
 #include "app/common/host/data_directory.h"
 #include "app/common/host/load_reporter.h"
 #include "app/common/host/memory_share.h"
@@ -92,6 +94,20 @@ net::ServerOptions with_member_check(const store::Store& store, net::ServerOptio
     }
   }
   return options;
+}
+
+// The store has the mark of a copy before the file that proves it is replaced.
+Result<node::Identity> identify_directory(store::Store& store, const ServerFlags& flags,
+                                          const ClusterConfig& config, NodeId self) {
+  const bool is_on_disk = config.store != "mem";
+  auto identity = node::identify(store, config.cluster, self, Incarnation(draw()),
+                                 is_on_disk && is_copied_directory(flags.data));
+  if (identity && is_on_disk) {
+    if (const auto renewed = renew_birth_file(flags.data); !renewed) {
+      spdlog::warn("{}; a copy of this directory may go unrecognized", renewed.error().detail);
+    }
+  }
+  return identity;
 }
 
 bool has_data_to_load(const ServerFlags& flags, const ClusterConfig& config) {
@@ -203,7 +219,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return std::unexpected(std::move(store.error()));
   }
   warn_of_strangers(**store, config);
-  const auto identity = node::identify(**store, config.cluster, self.id, Incarnation(draw()));
+  const auto identity = identify_directory(**store, flags, config, self.id);
   if (!identity) {
     return std::unexpected(identity.error());
   }
@@ -233,6 +249,8 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.clock = [] { return net::Loop::now().mono; };
   options.durable = config.store != "mem";
   options.bind = flags.bind;
+  ArchiveFiles archive(flags.data);
+  options.write_archive = options.durable ? &archive : nullptr;
   const auto trace = TraceFile::open(flags.trace, self.id, config.main);
   if (!trace) {
     return std::unexpected(trace.error());

@@ -19,6 +19,7 @@
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
 #include "model/levels/level.h"
+#include "node/base/write_archive.h"
 
 namespace kvorum::node {
 
@@ -161,6 +162,8 @@ struct Options {
   // Called before a node stops that has bootstrapped beside its real cluster.
   std::function<void(const std::string& reason)> on_superseded;
   Observer* observer = nullptr;  // optional; must outlive the node
+  // Null: a fenced replica drops its data at once. It must outlive the node.
+  WriteArchive* write_archive = nullptr;
   // Receives the maximum value size when the cluster settings change, for the request parsers.
   std::function<void(std::size_t)> on_value_limit;
   // The same for kv.command_memory_bytes.

@@ -40,6 +40,13 @@ store::Batch merged(const std::vector<const store::Batch*>& batches) {
 
 SimStore::SimStore() : live_(store::open_mem()), durable_(store::open_mem()) {}
 
+std::unique_ptr<SimStore> SimStore::copy() const {
+  auto other = std::make_unique<SimStore>();
+  other->live_ = store::copy_mem(*durable_);
+  other->durable_ = store::copy_mem(*durable_);
+  return other;
+}
+
 Result<void> SimStore::write(const std::vector<const store::Batch*>& batches) {
   meet_faults(batches);
   if (failed_) {

@@ -48,6 +48,7 @@ class SimStore final : public store::Store {
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const override;
 
   const store::Store& durable() const { return *durable_; }
+  std::unique_ptr<SimStore> copy() const;  // of what is durable
 
   // The process is gone, and with `power` the machine too: then only a part, drawn by `prng`, of
   // what was not synced is found again. So it is after a failed write or sync, power or not: all,

@@ -152,8 +152,13 @@ void Server::start() {
     batch.operations.push_back(node::put_members(joined_));
     CHECK(store_->write({&batch}).has_value(), "a store in memory cannot refuse a member list");
   }
-  const auto identity = node::identify(*store_, kCluster, id_, incarnation_);
+  const auto identity =
+      node::identify(*store_, kCluster, id_, incarnation_, std::exchange(is_copy_new_, false));
   CHECK(identity.has_value(), "a store in memory cannot refuse an identity");
+  if (runs_on_copy_ && identity->incarnation != incarnation_) {
+    incarnation_ = identity->incarnation;
+    runs_on_copy_ = false;
+  }
   auto options = node_options(options_, id_, *identity, chances_.boots.next());
   // A new directory would refuse a password that its cluster has never had.
   if (options_.password_ms > 0 && !node::read_password_setting(*store_).value_or(std::nullopt)) {
@@ -163,6 +168,7 @@ void Server::start() {
     options.members = {id_};
   }
   options.observer = observer_;
+  options.write_archive = options_.fenced_writes != 0 ? &archive_ : nullptr;
   options.init = options_.spares == 0 || (joined_.version == 0 && !wiped());
   clock_.set_rate(ScaledClock::kFullRate, events_.now());
   auto opened = open_node(options);
@@ -242,6 +248,14 @@ void Server::wipe() {
   lost_ = std::exchange(store_, std::make_unique<SimStore>());
   wiped_at_ = events_.now();
   incarnation_ = Incarnation(chances_.incarnations.next() | 1);
+}
+
+void Server::use_copy(std::unique_ptr<SimStore> copy) {
+  CHECK(!running(), "the disk of a server that is down");
+  trace_.event(events_.now(), "older copy", id_.value());
+  lost_ = std::exchange(store_, std::move(copy));
+  wiped_at_ = events_.now();
+  is_copy_new_ = runs_on_copy_ = true;
 }
 
 store::Store& Server::store_for_restore() {

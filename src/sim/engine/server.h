@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "node/base/memory_archive.h"
 #include "node/base/cluster/identity.h"
 #include "node/node.h"
 #include "sim/engine/clock.h"
@@ -61,6 +62,10 @@ class Server final : private node::Connections {
   void crash(bool power);
   void stop();                        // hands over what it leads, then exits
   void wipe();                        // of a server that is down: an empty disk
+  // Replaces the disk of a server that is down.
+  void use_copy(std::unique_ptr<SimStore> copy);
+  bool runs_on_copy() const { return runs_on_copy_; }  // until it takes a new incarnation
+  const node::MemoryArchive& archive() const { return archive_; }
   store::Store& store_for_restore();  // of one that has never run
   // Of one that is down: it comes up with an empty disk, until its own one is there again.
   void unmount();
@@ -219,6 +224,9 @@ class Server final : private node::Connections {
   Instant wiped_at_ = Instant::min();
   std::unique_ptr<SimStore> shelved_;
   Incarnation shelved_incarnation_;
+  bool is_copy_new_ = false;
+  bool runs_on_copy_ = false;
+  node::MemoryArchive archive_;
   bool lists_alone_ = false;
   bool in_service_;
   bool runs_last_release_;

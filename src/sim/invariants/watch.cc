@@ -32,7 +32,8 @@ void Watch::started(const Server& server, Instant now) {
   CHECK(tombstones.open(server.store()).has_value(), "the node has just read them");
   for (const auto id : partitions_) {
     auto& log = logs_[{server.id(), id}];
-    const auto promised = server.incarnation() == log.incarnation ? log.promised : Term();
+    const bool is_same_disk = server.incarnation() == log.incarnation && !server.runs_on_copy();
+    const auto promised = is_same_disk ? log.promised : Term();
     const auto term = std::max(server.store().hard_state(id)->term, tombstones.of(id).term);
     if (term < promised) {
       fail_("durable promises",
@@ -56,7 +57,8 @@ void Watch::started(const Server& server, Instant now) {
 
 void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   now_ = now;
-  if (!out.fatal.empty() && server.store().healthy() && !server.short_scans().has_struck()) {
+  if (!out.fatal.empty() && server.store().healthy() && !server.short_scans().has_struck() &&
+      !server.runs_on_copy()) {
     fail_("a good disk holds what was written",
           fmt::format("node {} stops: {}", server.id().value(), out.fatal));
   }

@@ -284,6 +284,21 @@ class Recovery(unittest.TestCase):
         cluster.kill(1)
         wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "a majority with node 3")
 
+    def test_a_copied_directory_waits_for_every_voter_and_survives_a_recovery(self):
+        cluster = self.cluster(3)
+        cluster.ask(1, "SET", "k", "v")
+        self.assertEqual(cluster.ask(3, "GET", "k"), "v")
+        own, copy = (os.path.join(cluster.data, name) for name in ("node3", "copy"))
+        cluster.kill(1)
+        cluster.kill(3)
+        shutil.copytree(own, copy)
+        shutil.rmtree(own)
+        os.rename(copy, own)
+        run("cluster", "restart", 3, "--data", cluster.data)
+        wait_for(lambda: "until it has met node 1" in cluster.ask(3, "KV.STATUS"), "the note")
+        run("recover", "-p", cluster.port(2), "--yes")
+        wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "the copy to serve")
+
     def test_a_lost_node_that_returns_exits_and_keeps_its_data(self):
         cluster = self.cluster(3)
         cluster.ask(1, "SET", "k", "v")

@@ -32,7 +32,7 @@ constexpr const char* kDataFileNames =
     R"(CURRENT|FORMAT|IDENTITY|LOCK|LOG(\.old\.\d+)?|ROOM|QUOTA|(\d\.)?CHECKPOINT|)"
     R"((MANIFEST|OPTIONS)-\d+|)"
     R"((OPTIONS-)?\d{6,}\.(log|sst|blob|dbtmp|torn)|cluster\.toml|removed(-node.*)?|superseded|)"
-    R"(lost\+found)";
+    R"(BIRTH(\.new)?|unreplicated-.*|lost\+found)";
 
 Result<void> create_data_directory(const std::string& path) {
   std::error_code error;

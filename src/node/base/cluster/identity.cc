@@ -7,6 +7,13 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kIdentityRecord = "identity";
+constexpr ByteView kCopyRecord = "copied";
+
+Bytes copy_mark_of(Incarnation incarnation) {
+  Bytes mark;
+  put_fixed(mark, incarnation.value());
+  return mark;
+}
 
 Bytes encode(const Identity& identity) {
   Bytes out;
@@ -69,15 +76,29 @@ store::Operation put_identity(const Identity& identity) {
   return store::PutRecord{Bytes(kIdentityRecord), encode(identity)};
 }
 
+Result<bool> is_marked_as_copy(const store::Store& store, Incarnation incarnation) {
+  return store.record(kCopyRecord).transform([incarnation](const auto& mark) {
+    return mark == copy_mark_of(incarnation);
+  });
+}
+
+store::Operation clear_copy_mark() { return store::PutRecord{Bytes(kCopyRecord), Bytes(1, '-')}; }
+
 Result<Identity> identify(store::Store& store, ClusterId cluster, NodeId node,
-                          Incarnation incarnation) {
+                          Incarnation incarnation, bool is_copy) {
   auto identity = check_restored(store).and_then(
       [&] { return read_or_form(store, cluster, node, incarnation); });
   if (!identity) {
     return identity;
   }
-  ++identity->boot;
   store::Batch batch;
+  if (is_copy && identity->boot != 0) {
+    // The start then counts as unclean, so it does not reuse the original's leaderless counters.
+    ++identity->boot;
+    batch.operations.emplace_back(
+        store::PutRecord{Bytes(kCopyRecord), copy_mark_of(identity->incarnation)});
+  }
+  ++identity->boot;
   batch.sync = true;
   batch.operations.push_back(put_identity(*identity));
   if (const auto written = store.write({&batch}); !written) {

@@ -15,8 +15,9 @@ MembersModule::MembersModule(const Deps& deps)
       stop(deps.cluster, deps.partitions, observer),
       completion({deps.runtime, deps.cluster, deps.partitions, deps.ordered.lifecycle,
                   deps.ordered.script_directory, observer}),
-      recovery({deps.runtime, deps.cluster, deps.partitions, deps.ordered, completion}),
-      rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
+      rollback({deps.runtime, deps.cluster, deps.leaderless.replica}),
+      copy({deps.runtime, deps.cluster, deps.partitions, completion, rollback}),
+      recovery({deps.runtime, deps.cluster, deps.partitions, deps.ordered, completion, copy}) {
   deps.cluster.query_router.add(PeerOp::kMembers, *this);
   auto& handlers = deps.handlers;
   handlers.on_request(Handler::kKvMembers, [this](Args args) {
@@ -33,6 +34,7 @@ MembersModule::MembersModule(const Deps& deps)
 
 void MembersModule::tick() {
   silence.tick();
+  copy.tick();
   completion.is_pending() ? completion.tick() : controller.tick();
 }
 

@@ -6,6 +6,7 @@
 #include "node/base/runtime.h"
 #include "node/base/session/handlers.h"
 #include "node/control/members/controller.h"
+#include "node/control/members/copy_guard.h"
 #include "node/control/members/members_command.h"
 #include "node/control/members/observer.h"
 #include "node/control/members/recovery.h"
@@ -42,8 +43,9 @@ struct MembersModule {
   MembersCommand command;
   StopCommand stop;
   RecoveryCompletion completion;
-  Recovery recovery;
   RollbackGuard rollback;
+  CopyGuard copy;
+  Recovery recovery;
 };
 
 }  // namespace kvorum::node

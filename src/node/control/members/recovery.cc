@@ -179,7 +179,7 @@ Survey Recovery::survey() const {
                          group.last_term(),
                          group.last_index(),
                          group.commit(),
-                         group.votes(),
+                         group.votes() && !deps_.copy.is_waiting(),
                          group.leader() != NodeId(),
                          group.config().voters,
                          group.config().placement,

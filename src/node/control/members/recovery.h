@@ -18,6 +18,7 @@
 
 #include "node/base/cluster/module.h"
 #include "node/base/runtime.h"
+#include "node/control/members/copy_guard.h"
 #include "node/control/members/messages.h"
 #include "node/control/members/recovery_completion.h"
 #include "node/control/members/recovery_plan.h"
@@ -34,6 +35,7 @@ class Recovery {
     Partitions& partitions;
     const OrderedModule& ordered;
     RecoveryCompletion& completion;
+    const CopyGuard& copy;
   };
 
   explicit Recovery(const Deps& deps) : deps_(deps) {}

@@ -35,18 +35,21 @@ void RollbackGuard::meet(const PeerHello& peer) {
   const auto marks = decode_marks(peer.disk_marks).value_or(DiskMarks());
   const auto own = std::ranges::find(marks, deps_.runtime.options().incarnation, &DiskMark::disk);
   if (own != marks.end() && history_.has_lost(*own)) {
-    return fence(peer.node);
+    return fence(fmt::format(
+        "this node runs on an older copy of its data directory: node {} has seen a later state of "
+        "it",
+        peer.node.value()));
   }
   has_met_peer_ = true;
   urgent_ = std::exchange(history_.wrote_unchecked, false) || urgent_;
 }
 
 // Writes under reused counters would pass for the lost ones, and make other replicas drop those.
-void RollbackGuard::fence(NodeId witness) {
+void RollbackGuard::fence(std::string reason) {
   if (is_fenced()) {
     return;
   }
-  witness_ = witness;
+  reason_ = std::move(reason);
   successor_ = Incarnation(deps_.runtime.random().next() | 1);
   auto& leaderless = deps_.leaderless;
   if (history_.wrote_unchecked || leaderless.has_continued_counters()) {
@@ -56,14 +59,6 @@ void RollbackGuard::fence(NodeId witness) {
     leaderless.start_over(leaderless.replica(), deps_.cluster.clock.now());
   }
   leaderless.stop_at_once();
-}
-
-std::string RollbackGuard::objection() const {
-  return is_fenced() ? fmt::format(
-                           "this node runs on an older copy of its data directory: node {} has "
-                           "seen a later state of it",
-                           witness_.value())
-                     : std::string();
 }
 
 void RollbackGuard::on_peer_up(NodeId peer) const {

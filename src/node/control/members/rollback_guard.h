@@ -33,9 +33,11 @@ class RollbackGuard {
   void fill_handshake(PeerHello& hello) const { hello.disk_marks = encode_marks(history_.peers); }
   // The peer must belong to this cluster.
   void meet(const PeerHello& peer);
-  bool is_fenced() const { return witness_ != NodeId(); }
+  // Gives up this incarnation, and stops the node with that reason.
+  void fence(std::string reason);
+  bool is_fenced() const { return !reason_.empty(); }
   // Why this node accepts no link; empty if it does.
-  std::string objection() const;
+  std::string objection() const { return reason_; }
   void on_peer_up(NodeId peer) const;
   void on_mark(ByteView encoded);
 
@@ -50,7 +52,6 @@ class RollbackGuard {
     std::uint64_t ticket = 0;  // 0: not known yet
   };
 
-  void fence(NodeId witness);
   void persist_fence(store::Batch& batch);
 
   Deps deps_;
@@ -61,7 +62,7 @@ class RollbackGuard {
   Instant mark_at_;     // the next one, at the earliest
   std::optional<Write> write_;
   std::optional<DiskMark> durable_;
-  NodeId witness_;  // that knows a mark which this directory lacks
+  std::string reason_;  // of the fence
   Incarnation successor_;
   std::uint64_t fence_ticket_ = 0;
 };

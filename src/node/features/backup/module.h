@@ -9,6 +9,7 @@
 #include "node/base/cluster/module.h"
 #include "node/base/session/handlers.h"
 #include "node/features/backup/backup.h"
+#include "node/features/backup/write_rescue.h"
 #include "node/replication/leaderless/module.h"
 #include "node/replication/ordered/module.h"
 
@@ -38,6 +39,8 @@ class BackupModule {
   void on_transfer(NodeId peer, Instant since);
   void on_disconnect(ConnId conn);
   void drain(Output& out);
+  // Call it before the leaderless replica is drained, because that may start over.
+  void rescue_writes() { rescue_.drain(); }
 
  private:
   class PieceRequest;
@@ -52,6 +55,7 @@ class BackupModule {
 
   Deps deps_;
   PageReader pages_;
+  WriteRescue rescue_{{deps_.runtime, deps_.cluster, deps_.leaderless}};
   std::unique_ptr<Backup> backup_;                 // one at a time
   Timer expiry_{deps_.runtime.timers()};           // of a backup whose client is idle
   std::map<std::uint64_t, BackupSource> sources_;  // by the marker's id

@@ -55,7 +55,7 @@ bool Fencing::is_registered() const {
 }
 
 void Fencing::register_replica() {
-  if (is_registered() || !deps_.leaderless.may_register()) {
+  if (is_registered() || unsaved_ || !deps_.leaderless.may_register()) {
     return;
   }
   const auto key = replica_row_key(deps_.runtime.self());
@@ -92,7 +92,7 @@ void Fencing::refresh() {
   if (!KVORUM_MUTANT(kKeepFenced) && own != deps_.metadata.replicas().end() && own->second.fenced &&
       deps_.leaderless.may_start_over() &&
       deps_.leaderless.started_over_from() != own->second.incarnation) {
-    start_over(own->second.incarnation);
+    on_fenced(own->second.incarnation);
   }
   deps_.leaderless.set_registered(std::move(registered));
   if (!is_registered()) {
@@ -151,6 +151,25 @@ void Fencing::begin_doubt() {
       LogLevel::kWarn,
       "this node has had no contact with the metadata group for so long that it may have been "
       "fenced: its leaderless data is not used until its state is confirmed");
+}
+
+// While in doubt, the replica neither serves nor replicates.
+void Fencing::on_fenced(Incarnation fenced) {
+  if (deps_.runtime.options().write_archive == nullptr || KVORUM_MUTANT(kFencedDropsWrites)) {
+    return start_over(fenced);
+  }
+  unsaved_ = fenced;
+  if (!checked_) {
+    begin_doubt();
+  }
+}
+
+void Fencing::on_saved() {
+  const auto fenced = std::exchange(unsaved_, {});
+  if (deps_.leaderless.may_start_over()) {
+    start_over(fenced);
+    refresh();
+  }
 }
 
 void Fencing::start_over(Incarnation fenced) {

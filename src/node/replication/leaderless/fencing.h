@@ -50,13 +50,18 @@ class Fencing {
   void refresh();
   // The leader of group 0 counts only the silence that it observed during its own term.
   void fence_silent();
+  // The fenced replica whose writes must be saved before it starts over; 0: none.
+  Incarnation unsaved_replica() const { return unsaved_; }
+  void on_saved();
 
  private:
   void on_leader_heard();
   void begin_doubt();
+  void on_fenced(Incarnation fenced);
   void start_over(Incarnation fenced);
 
   Deps deps_;
+  Incarnation unsaved_;
   Instant heard_;                  // from the leader of group 0
   bool preceded_ = false;          // this node had registered another replica before
   std::optional<WallMs> checked_;  // while in doubt: marks the registration that will end it

@@ -144,6 +144,7 @@ class Leaderless final : public MemoryUser {
   // Rows colder than memory. Whether that key's value is here; if not, it is fetched, and `conn`
   // woken when it is there.
   bool fetch_values(PartitionId partition, ByteView key, ConnId conn);
+  bool fetch_values(PartitionId id, ByteView key) { return core_->fetch_values(id, key); }
   void fetch(WorkMemory& memory, Output& out) override;
   // Rows that the disk had; who waits for one is appended to `woken`. False: damage.
   bool fetched(const FetchDone& done, Now now, std::vector<ConnId>& woken);

@@ -113,7 +113,7 @@ StatsModule::StatsModule(const Deps& deps)
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, health, deps.cluster.version, deps.auth, deps.partitions,
               deps.ordered.voter_recovery, deps.leaderless.replica, deps.leaderless.fencing,
-              deps.members.command, deps.sessions, deps.ordered.groups}),
+              deps.members.command, deps.sessions, deps.ordered.groups, deps.members.copy}),
       config(deps.cluster.settings),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.monitor) {

@@ -136,6 +136,17 @@ std::vector<std::string> Status::notes() const {
 
 std::vector<std::string> Status::configuration_notes() const {
   std::vector<std::string> notes;
+  if (auto note = deps_.copy.note(); !note.empty()) {
+    notes.push_back(std::move(note));
+  }
+  if (const auto* archive = deps_.runtime.options().write_archive) {
+    for (const auto& file : archive->files()) {
+      notes.push_back(fmt::format(
+          "node {} was fenced, and saved the writes that only it may have had in {}: load it with "
+          "`kvorum import`, and then remove it",
+          deps_.runtime.self().value(), file));
+    }
+  }
   if (const auto seconds = deps_.clock.stepped_back_ms() / 1000; seconds > 0) {
     notes.push_back(fmt::format(
         "the system clocks have stepped back, so stream IDs may be ahead of them for {} more "

@@ -15,6 +15,7 @@
 #include "node/base/resources/memory_budget.h"
 #include "node/base/runtime.h"
 #include "node/base/session/sessions.h"
+#include "node/control/members/copy_guard.h"
 #include "node/control/members/members_command.h"
 #include "node/replication/leaderless/fencing.h"
 #include "node/replication/leaderless/leaderless.h"
@@ -45,6 +46,7 @@ class Status {
     const MembersCommand& members;
     Sessions& sessions;
     const GroupDirectory& groups;
+    const CopyGuard& copy;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}

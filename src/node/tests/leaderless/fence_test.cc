@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "node/base/memory_archive.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node {
@@ -112,6 +113,46 @@ TEST(Fencing, AReplicaThatIsFencedWhileItRunsStartsOverAndEndsItsRequests) {
   EXPECT_EQ(client.ask("KV.SEARCH k"), "[[1] [2] [3]]");
   EXPECT_EQ(alone.ask("KV.AT all SET k new"), "OK") << "the others listen to it";
   EXPECT_EQ(client.ask("KV.AT all GET k"), "\"new\"");
+}
+
+TEST(Fencing, AReplicaDropsItsDataOnlyAfterItHasSavedItsOwnWrites) {
+  MemoryArchive archive;
+  archive.is_full = true;
+  TestCluster cluster(3, 1, [&archive](Options& options) {
+    quick(options);
+    options.write_archive = options.self == NodeId(3) ? &archive : nullptr;
+  });
+  cluster.wait_leader();
+  TestClient client(cluster, 1), alone(cluster, 3);
+  ASSERT_EQ(client.ask("KV.AT all SET of-another-node v"), "OK");
+  ASSERT_EQ(client.ask("KV.AT all SET removed v"), "OK");
+  const auto before = cluster.node(3).node->replica();
+  cluster.isolate(3);
+  for (const std::uint32_t other : {1U, 2U}) {
+    cluster.node(3).node->peer_down(NodeId(other), cluster.now());
+    cluster.node(other).node->peer_down(NodeId(3), cluster.now());
+  }
+  ASSERT_EQ(alone.ask("SET only-here its-value"), "OK");
+  ASSERT_EQ(alone.ask("DEL removed"), "1");
+  ASSERT_TRUE(cluster.run_until([&] {
+    return has(status(cluster, 1), "fenced:yes") || has(status(cluster, 2), "fenced:yes");
+  }));
+  cluster.heal();
+  cluster.run_for(3s);
+  EXPECT_EQ(cluster.node(3).node->replica(), before);
+  EXPECT_THAT(cluster.node(3).notes, HasSubstr("no space left"));
+  archive.is_full = false;
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).node->replica() != before; }, 20s));
+  ASSERT_EQ(archive.complete.size(), 1U);
+  const auto [name, file] = *archive.complete.begin();
+  EXPECT_THAT(file, HasSubstr("only-here\tits-value"));
+  EXPECT_THAT(file, HasSubstr("%kvorum-deleted:removed"));
+  EXPECT_THAT(file, Not(HasSubstr("of-another-node")));
+  ASSERT_TRUE(cluster.run_until([&] { return same_digests(cluster, 3); }, 60s));
+  EXPECT_EQ(client.ask("GET only-here"), "nil");
+  EXPECT_THAT(status(cluster, 3), HasSubstr(name));
+  archive.complete.clear();
+  EXPECT_THAT(status(cluster, 3), Not(HasSubstr(name)));
 }
 
 // It crashes again and again on its way: the old rows never come back.

@@ -1,6 +1,7 @@
 // A node is started from an older copy of its data directory.
 #include <gmock/gmock.h>
 
+#include "node/base/cluster/identity.h"
 #include "node/control/members/disk_history.h"
 #include "node/tests/test_client.h"
 #include "store/mem.h"
@@ -142,6 +143,80 @@ TEST_F(OlderCopy, ACrashThatLosesUnfinishedWritesIsNoRollback) {
     ASSERT_TRUE(becomes_ready(3));
   }
   EXPECT_EQ(cluster_.node(3).incarnation, incarnation);
+}
+
+class CopiedDirectory : public OlderCopy {
+ protected:
+  static void start_as_copy(TestCluster& cluster, std::uint32_t id) {
+    const auto& node = cluster.node(id);
+    ASSERT_TRUE(identify(*node.store, ClusterId(7), node.id, node.incarnation, true));
+    cluster.start(id);
+  }
+  bool returns(std::uint32_t id, const std::string& value) {
+    return cluster_.run_until([&] { return cluster_.ask(id, "GET k") == value; }, 30s);
+  }
+};
+
+TEST_F(CopiedDirectory, DoesNotVoteUntilItHasMetEveryVoterEvenAfterARestart) {
+  ASSERT_EQ(cluster_.ask(1, "SET k v"), "OK");
+  cluster_.crash(1);
+  cluster_.crash(3);
+  start_as_copy(cluster_, 3);
+  cluster_.run_for(1s);
+  cluster_.crash(3);
+  cluster_.start(3);
+  cluster_.run_for(3s);
+  EXPECT_THAT(cluster_.ask(2, "GET k"), StartsWith("-NOLEADER"));
+  EXPECT_THAT(cluster_.ask(3, "KV.STATUS"), HasSubstr("until it has met node 1"));
+  cluster_.start(1);
+  ASSERT_TRUE(becomes_ready(3));
+  cluster_.run_for(1s);
+  cluster_.crash(1);
+  cluster_.crash(3);
+  cluster_.start(3);
+  EXPECT_TRUE(returns(3, "\"v\"")) << "it is no copy any more";
+}
+
+TEST_F(CopiedDirectory, CopiesOfAllNodesStart) {
+  ASSERT_EQ(cluster_.ask(1, "SET k v"), "OK");
+  for (const std::uint32_t id : {1, 2, 3}) {
+    cluster_.crash(id);
+  }
+  for (const std::uint32_t id : {1, 2, 3}) {
+    start_as_copy(cluster_, id);
+  }
+  EXPECT_TRUE(returns(2, "\"v\""));
+}
+
+TEST_F(CopiedDirectory, VotesOnlyForALogAsNewAsThoseOfAllVoters) {
+  ASSERT_EQ(cluster_.ask(1, "KV.LEAD"), "OK");
+  cluster_.run_for(1s);
+  cluster_.deaf = {{NodeId(2), PartitionId(1)}, {NodeId(3), PartitionId(1)}};
+  cluster_.ask(1, "SET k v");  // only node 1 has it, as if node 3 had forgotten it
+  cluster_.crash(3);
+  start_as_copy(cluster_, 3);
+  cluster_.run_for(1s);
+  cluster_.crash(1);
+  cluster_.deaf.clear();
+  cluster_.run_for(3s);
+  EXPECT_THAT(cluster_.ask(2, "GET k"), StartsWith("-NOLEADER"));
+  cluster_.start(1);
+  EXPECT_TRUE(returns(2, "\"v\""));
+}
+
+TEST_F(CopiedDirectory, ContinuesAsANewDiskIfTheOthersHaveAMajority) {
+  TestCluster cluster(5, 1, [](Options& options) { options.vote_again_after = 2s; });
+  cluster.wait_leader();
+  cluster.run_for(1s);
+  cluster.crash(5);
+  cluster.crash(3);
+  cluster.node(3).may_stop = true;
+  start_as_copy(cluster, 3);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).node == nullptr; }, 10s));
+  EXPECT_THAT(cluster.node(3).out.fatal, HasSubstr("cannot compare it with that of node 5"));
+  cluster.start(3);
+  EXPECT_TRUE(cluster.run_until(
+      [&] { return cluster.node(3).node->group(PartitionId(1))->has_committed_vote(); }, 30s));
 }
 
 TEST(DiskHistory, KeepsTheMarksOfTheDirectoriesThatReportedLast) {
