@@ -343,6 +343,9 @@ void Raft::Core::inherit(const Tombstone& promises, Now now) {
     vote_ = options_.self;
   }
   deleted_end_ = std::max(deleted_end_, std::pair(promises.last_term, promises.last_index));
+  if ((role_ == Role::kPreCandidate || role_ == Role::kCandidate) && !can_stand()) {
+    become_follower(term_, NodeId());
+  }
 }
 
 void Raft::Core::transfer(NodeId target, Now now) {

@@ -36,7 +36,7 @@ std::string CopyGuard::note() const {
                        : fmt::format(
                              "node {} runs on a copy of its data directory, and does not vote "
                              "until it has met {}",
-                             deps_.runtime.self().value(), name_nodes(unmet));
+                             deps_.runtime.self().value(), status::name_nodes(unmet));
 }
 
 bool CopyGuard::prepare(Partition& partition) {
@@ -67,7 +67,7 @@ void CopyGuard::tick() {
              others_have_leaders()) {
     deps_.rollback.fence(fmt::format(
         "this node runs on a copy of its data directory, and cannot compare it with that of {}",
-        name_nodes(unmet)));
+        status::name_nodes(unmet)));
   }
 }
 
