@@ -9,7 +9,6 @@
 
 #include "app/common/draw.h"
 #include "app/common/host/data_directory.h"
-#include "app/common/host/peer_list.h"
 #include "app/common/shell/shell_line.h"
 #include "app/common/unit_flags.h"
 #include "app/common/verbs.h"
@@ -64,26 +63,37 @@ void announce_partitions(const node::PartitionPlan& plan) {
   }
 }
 
+// The nodes learn their addresses from --peers. All of them derive the same new cluster id.
+ClusterConfig config_for_peers(const node::BackupHeader& header, std::uint32_t nodes) {
+  rdb::Checksum id;
+  id.add(fmt::format("{} {} {}", header.cluster.value(), header.id, nodes));
+  ClusterConfig config;
+  config.cluster = ClusterId(id.value() | 1);
+  config.max_value_bytes = header.max_value_bytes;
+  for (std::uint32_t number = 1; number <= nodes; ++number) {
+    config.nodes.emplace_back().id = NodeId(number);
+  }
+  return config;
+}
+
 }  // namespace
 
 void add_target_flags(CLI::App* verb, TargetFlags& flags) {
   auto& cluster = flags.cluster;
   auto* data = verb->add_option("--data", cluster.data,
                                 "The directory of the new cluster (default ./kvorum-data); with "
-                                "--config or --peers, this node's data directory");
+                                "--node, that node's data directory");
   cluster.data = "./kvorum-data";
   auto* config = verb->add_option("--config", flags.config,
                                   "For a cluster on several hosts: its cluster.toml");
-  auto* peers = verb->add_option("--peers", flags.peers,
-                                 "Instead of --config: the list that `kvorum server` will get");
   auto* node = verb->add_option("--node", flags.node,
-                                "The node of this host; with --peers, its position in the sorted "
-                                "list (default: this machine's entry)");
+                                "The node of this host; without --config, its position in the "
+                                "sorted list of `kvorum server --peers`");
   config->needs(node, data);
-  peers->needs(data)->excludes(config);
+  node->check(CLI::Range(1U, UINT32_MAX))->needs(data);
   verb->add_option("--nodes", cluster.nodes, "The number of nodes (default: as in the original)")
       ->check(CLI::Range(1U, kMaxNodes))
-      ->excludes(config, peers);
+      ->excludes(config);
   verb->add_option("--partitions", flags.partitions,
                    "Raise an ordered keyspace's partition count to a multiple of it, as in "
                    "main=12; repeatable")
@@ -92,15 +102,15 @@ void add_target_flags(CLI::App* verb, TargetFlags& flags) {
       ->allow_extra_args(false);
   verb->add_option("--base-port", cluster.base_port, "As for `kvorum cluster start` (default 7001)")
       ->check(CLI::Range(1U, 65535U))
-      ->excludes(config, peers);
+      ->excludes(config, node);
   for (std::size_t i = 0; i < kDiscoveryPorts.size(); ++i) {
     verb->add_option(kDiscoveryPorts[i].flag, cluster.discovery_ports[i],
                      "As for `kvorum cluster start`")
         ->check(CLI::Range(0U, 65535U))
-        ->excludes(config, peers);
+        ->excludes(config, node);
   }
   add_memory_budget(verb, cluster.memory_budget_bytes);
-  verb->get_option("--memory-budget")->excludes(config, peers);
+  verb->get_option("--memory-budget")->excludes(config, node);
 }
 
 RestoreTarget::~RestoreTarget() {
@@ -126,49 +136,13 @@ Result<void> RestoreTarget::add(const node::BackupFrame& frame) {
   return restorer_ ? restorer_->add(frame) : Result<void>();
 }
 
-Result<ClusterConfig> RestoreTarget::config_of_peers(const node::BackupHeader& header) {
-  const auto peers = parse_peers(flags_.peers, std::nullopt);
-  if (!peers) {
-    return std::unexpected(peers.error());
-  }
-  if (flags_.node == 0) {
-    const auto own = find_own_address(*peers, "", std::nullopt, this_machine(""));
-    if (own && *own) {
-      flags_.node =
-          static_cast<std::uint32_t>(std::ranges::find(*peers, **own) - peers->begin() + 1);
-    }
-  }
-  if (flags_.node == 0 || flags_.node > peers->size()) {
-    return fail(ErrorCode::kConfig, "give --node with this node's position, from 1, in {}",
-                peers_text(*peers));
-  }
-  // All nodes derive the same new cluster id.
-  rdb::Checksum id;
-  id.add(fmt::format("{} {} {}", header.cluster.value(), header.id, peers_text(*peers)));
-  ClusterConfig config;
-  config.cluster = ClusterId(id.value() | 1);
-  config.max_value_bytes = header.max_value_bytes;
-  NodeId node;
-  for (const auto& peer : *peers) {
-    node = node.next();
-    auto& added = config.nodes.emplace_back();
-    added.id = node;
-    added.host = peer.host;
-    added.resp_port = peer.port;
-  }
-  return config;
-}
-
-Result<ClusterConfig> RestoreTarget::choose_config(const node::BackupHeader& header) {
+Result<ClusterConfig> RestoreTarget::choose_config(const node::BackupHeader& header) const {
   const auto& wanted = flags_.cluster;
-  if (!flags_.peers.empty()) {
-    return config_of_peers(header);
-  }
-  if (flags_.node != 0 && !is_one_node()) {
-    return fail(ErrorCode::kConfig, "--node requires --config or --peers");
+  if (!flags_.config.empty()) {
+    return load_config(flags_.config);
   }
   if (is_one_node()) {
-    return load_config(flags_.config);
+    return config_for_peers(header, wanted.nodes.value_or(header.nodes));
   }
   if (dir_.has_config()) {
     return dir_.config();
@@ -207,7 +181,10 @@ Result<void> RestoreTarget::open(const node::BackupHeader& header) {
   }
   config_ = std::move(*config);
   if (is_one_node() && config_.find(NodeId(flags_.node)) == nullptr) {
-    return fail(ErrorCode::kConfig, "{} has no node {}", flags_.config, flags_.node);
+    return flags_.config.empty()
+               ? fail(ErrorCode::kConfig, "--node {} needs --nodes {} or more", flags_.node,
+                      flags_.node)
+               : fail(ErrorCode::kConfig, "{} has no node {}", flags_.config, flags_.node);
   }
   if (config_.store == "mem") {
     return fail(ErrorCode::kConfig,
@@ -294,7 +271,9 @@ void RestoreTarget::print_next_steps() const {
   if (is_one_node()) {
     fmt::print("Restore the same file{} on every other node, then start them all with {}.\n",
                flags_.partitions.empty() ? "" : " with the same --partitions",
-               flags_.peers.empty() ? "--init" : "the same --peers");
+               flags_.config.empty()
+                   ? fmt::format("a --peers list of length {}", config_.nodes.size())
+                   : "--init");
   } else {
     fmt::print("Start it with: {} cluster start{}\n", program_word(), data_flag(dir_.shown()));
     fmt::print("If the original needed a password, set KVORUM_PASSWORD to it first.\n");

@@ -20,9 +20,8 @@ class App;
 namespace kvorum::app {
 
 struct TargetFlags {
-  StartOptions cluster;  // `data` is a node's directory if `config` or `peers` is given
+  StartOptions cluster;  // `data` is a node's directory if `node` is given
   std::string config;
-  std::string peers;
   std::uint32_t node = 0;
   std::vector<std::string> partitions;  // KEYSPACE=COUNT
 };
@@ -43,11 +42,9 @@ class RestoreTarget {
   void print_next_steps() const;
 
  private:
-  bool is_one_node() const { return !flags_.config.empty() || !flags_.peers.empty(); }
-  // Numbers the nodes as `kvorum server --peers` does, and finds this one.
-  Result<ClusterConfig> config_of_peers(const node::BackupHeader& header);
+  bool is_one_node() const { return flags_.node != 0; }
   Result<void> open(const node::BackupHeader& header);
-  Result<ClusterConfig> choose_config(const node::BackupHeader& header);
+  Result<ClusterConfig> choose_config(const node::BackupHeader& header) const;
   std::map<NodeId, std::filesystem::path> directories() const;
   Result<void> open_store(NodeId node, const std::filesystem::path& directory);
 

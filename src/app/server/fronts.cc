@@ -10,9 +10,9 @@
 
 #include "app/common/config/discovery_ports.h"
 #include "app/common/host/date_field.h"
-#include "app/common/host/peer_list.h"
 #include "app/common/local_cluster/process.h"
 #include "app/common/version.h"
+#include "app/server/peer_list.h"
 #include "base/address.h"
 #include "front/http_front.h"
 #include "front/http_origin.h"

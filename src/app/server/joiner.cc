@@ -14,7 +14,7 @@
 #include "app/common/config/trust.h"
 #include "app/common/files.h"
 #include "app/common/host/data_directory.h"
-#include "app/common/host/peer_list.h"
+#include "app/server/peer_list.h"
 #include "base/address.h"
 #include "base/shown_text.h"
 #include "client/endpoint.h"

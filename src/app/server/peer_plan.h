@@ -10,7 +10,7 @@
 
 #include "app/common/admin/admin.h"
 #include "app/common/config/config.h"
-#include "app/common/host/peer_list.h"
+#include "app/server/peer_list.h"
 
 namespace kvorum::app {
 

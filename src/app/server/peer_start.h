@@ -7,8 +7,8 @@
 #include <string>
 
 #include "app/common/config/config.h"
-#include "app/common/host/peer_list.h"
 #include "app/server/joiner.h"
+#include "app/server/peer_list.h"
 #include "model/cluster/members.h"
 #include "store/store.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "app/common/host/peer_list.h"
+#include "app/server/peer_list.h"
 #include "app/server/peer_plan.h"
 
 namespace kvorum::app::peer_start_test {

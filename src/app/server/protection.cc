@@ -1,7 +1,7 @@
 #include "app/server/protection.h"
 
 #include "access/password.h"
-#include "app/common/host/peer_list.h"
+#include "app/server/peer_list.h"
 #include "client/login.h"
 
 namespace kvorum::app {

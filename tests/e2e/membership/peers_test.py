@@ -317,12 +317,13 @@ class Changes(PeersTest):
             self.start(node, peers=self.peers(1, 2))
         wait_for(lambda: self.ask(2, "GET", "k") == "v", "the restored data")
 
-    def test_a_restore_needs_only_the_list_of_peers(self):
+    def test_a_restore_needs_no_configuration_file(self):
         self.form(1, 2)
         run("backup", "-p", self.port(1), "--out", self.path("backup"))
         self.lose_disk(1, 2)
-        restore = ("restore", self.path("backup"), "--peers", self.peers(1, 2))
-        self.assertIn("give --node", run(*restore, "--data", self.path("n"), check=False).stderr)
+        restore = ("restore", self.path("backup"))
+        done = run(*restore, "--node", 3, "--data", self.path("n"), check=False)
+        self.assertIn("--node 3 needs --nodes 3", done.stderr)
         for node in (1, 2):
             run(*restore, "--node", node, "--data", self.path(f"node{node}"))
             self.start(node, peers=self.peers(1, 2))

@@ -1,4 +1,4 @@
-#include "app/common/host/peer_list.h"
+#include "app/server/peer_list.h"
 
 #include <unistd.h>
 
