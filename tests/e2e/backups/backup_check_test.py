@@ -155,6 +155,16 @@ class ShortFiles(ClusterTest):
         job = (PACKAGING / "helm/kvorum/files/backup.sh", "127.0.0.1", self.folder, "2")
         self.assertEqual(self.run_job(*job), (0, [b"8", whole, whole]))
 
+    def test_an_empty_backup_deletes_no_older_one(self):
+        self.cluster.ask(1, "FLUSHDB")
+        self.node.content = empty = self.piped("backup", self.cluster.port(1)).stdout
+        for day in range(1, 9):
+            (self.folder / f"kvorum-2001010{day}T030000Z.backup").write_text("old")
+        self.assertEqual(self.run_job(PACKAGING / "daily-backup", self.folder / "absent.toml"),
+                         (0, [b"old"] * 8 + [empty]))
+        job = (PACKAGING / "helm/kvorum/files/backup.sh", "127.0.0.1", self.folder, "2")
+        self.assertEqual(self.run_job(*job), (0, [b"old"] * 8 + [empty] * 2))
+
     def test_the_chart_deletes_old_backups_only_after_a_new_one_passes(self):
         whole = self.piped("backup", self.cluster.port(1)).stdout
         for year in ("2001", "2998", "2999"):

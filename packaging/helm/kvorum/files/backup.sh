@@ -11,13 +11,22 @@ while new=kvorum-$(date -u +%Y%m%dT%H%M%SZ).backup && [ -e "$new" ]; do
   sleep 1
 done
 status=0
-kvorum backup -h "$1" --out "$new" || status=$?
+report=$(kvorum backup -h "$1" --out "$new" 2>&1) || status=$?
+printf '%s\n' "$report" >&2
 
 # A newer backup, complete or not, supersedes the incomplete ones.
 if [ -e "$new" ] || [ -e "$new.incomplete" ]; then
   find . -maxdepth 1 -name 'kvorum-*.backup.incomplete' ! -name "$new.incomplete" -delete
 fi
 [ "$status" = 0 ] || exit "$status"
+
+# After an unnoticed flush, the older backups are the only ones with data.
+case $report in
+  *'Backed up 0 keys '*)
+    echo "The backup has no keys, so all older ones are kept." >&2
+    exit 0
+    ;;
+esac
 
 # Repeated runs after a mistake must not displace every backup from before it.
 earlier=$(printf '%s\n' kvorum-[0-9]*T*Z.backup | awk -v today="${new%T*}" '$0 < today' | tail -n 1)
