@@ -30,7 +30,8 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format, RdbRequest requeste
       format_(format),
       requested_(std::move(requested)),
       cut_({deps.runtime, deps.disk, deps.memory, deps.cluster.metadata, deps.cluster.queries,
-            deps.partitions, deps.gate, deps.cluster.membership, deps.groups}) {}
+            deps.partitions, deps.gate, deps.cluster.membership, deps.groups,
+            deps.cluster.version}) {}
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;

@@ -21,6 +21,8 @@ constexpr Duration kCutTimeout = 20s;
 constexpr Duration kMinCheckpointWait = 1500ms;
 constexpr Duration kMaxCheckpointWait = 30s;
 constexpr Duration kCheckpointPoll = 10ms;
+constexpr Duration kSourcePoll = 100ms;
+constexpr FeatureVersion kPreparedSourcesSince(22);
 
 // Under heavy writes, a checkpoint can be as large as its partition, up to a limit
 // (rewrite_policy.cc).
@@ -38,7 +40,8 @@ BackupCut::BackupCut(const Deps& deps)
     : deps_(deps),
       created_(deps.runtime.now().mono),
       deadline_(deps.runtime.now().mono + kCutTimeout),
-      retry_at_(deps.runtime.now().mono) {
+      retry_at_(deps.runtime.now().mono),
+      hurry_sources_at_(created_) {
   timer_.set(retry_at_);
 }
 
@@ -98,15 +101,54 @@ bool BackupCut::hurry_checkpoints() {
   for (const auto& [id, partition] : deps_.partitions) {
     bytes += partition->logical_bytes();
   }
+  const auto sources = large_sources(bytes);
   if (deps_.runtime.now().mono - created_ >=
       std::min(kMinCheckpointWait + time_to_checkpoint(bytes), kMaxCheckpointWait)) {
     return false;
   }
-  bool is_writing = false;
+  bool is_writing = hurry_sources(sources);
   for (const auto& [id, partition] : deps_.partitions) {
     is_writing = partition->prepare_backup() || is_writing;
   }
   return is_writing;
+}
+
+BackupCut::Sources BackupCut::large_sources(std::uint64_t& bytes) const {
+  Sources sources;
+  if (!deps_.version.allows(kPreparedSourcesSince)) {
+    return sources;
+  }
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (keyspace.leaderless()) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      const auto* const replica = deps_.partitions.find(id);
+      const auto* const report = deps_.groups.find(id);
+      if ((replica != nullptr && replica->is_resident()) || report == nullptr ||
+          report->bytes < deps_.runtime.options().rewrite_bytes) {
+        continue;
+      }
+      if (const auto leader = deps_.groups.leadership(id).leader;
+          leader && leader != deps_.runtime.self() && deps_.membership.is_up(leader)) {
+        sources[leader].push_back(id);
+        bytes += report->bytes;
+      }
+    }
+  }
+  return sources;
+}
+
+bool BackupCut::hurry_sources(const Sources& sources) {
+  if (const auto now = deps_.runtime.now().mono; now >= hurry_sources_at_) {
+    hurry_sources_at_ = now + kSourcePoll;
+    for (const auto& [node, ids] : sources) {
+      deps_.queries.tell(
+          BackupMessage{BackupMessage::Type::kPrepare, ids}.to_query(deps_.runtime.self(), node));
+    }
+  }
+  return std::ranges::any_of(sources,
+                             [this](const auto& one) { return !prepared_.contains(one.first); });
 }
 
 // A marker travels to its leader, from there to a majority, and back: the safe part of the pause
@@ -257,6 +299,14 @@ void BackupCut::on_cursor(CursorDone done) {
 }
 
 void BackupCut::on_message(const BackupMessage& message, NodeId from) {
+  if (message.type == BackupMessage::Type::kPrepared) {
+    prepared_.insert(from);
+    return;
+  }
+  if (message.type == BackupMessage::Type::kPreparing) {
+    prepared_.erase(from);
+    return;
+  }
   const auto id = message.partitions.front();
   if (outcome_ || message.marker_id != marker_.id || !sources_.contains(from) ||
       std::ranges::count(sources_.at(from), id) == 0) {
@@ -284,6 +334,7 @@ void BackupCut::fail_attempt(const std::string& reason) {
   committed_ = false;
   capture_.reset();
   sources_.clear();
+  prepared_.clear();
   remote_ = 0;
   retry_at_ = deps_.runtime.now().mono + kAttemptInterval;
   if (retry_at_ > deadline_) {

@@ -11,6 +11,7 @@
 
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/queries.h"
+#include "node/base/cluster/version_gate.h"
 #include "node/base/output.h"
 #include "node/base/resources/disk_budget.h"
 #include "node/base/resources/memory_budget.h"
@@ -35,6 +36,7 @@ class BackupCut {
     MarkerGate& gate;
     const Membership& membership;
     const GroupDirectory& groups;
+    const VersionGate& version;
   };
   explicit BackupCut(const Deps& deps);
 
@@ -51,10 +53,16 @@ class BackupCut {
   std::map<PartitionId, CapturedPartition>& captured() { return capture_->captured(); }
 
  private:
+  using Sources = std::map<NodeId, std::vector<PartitionId>>;
+
   void advance(Output& out);
   Instant next_deadline() const;
   Duration timeout() const;
   bool hurry_checkpoints();
+  // Returns the leaders of other nodes' partitions that may have a rewrite, and adds their sizes.
+  Sources large_sources(std::uint64_t& bytes) const;
+  // Returns whether to wait for them.
+  bool hurry_sources(const Sources& sources);
   Duration first_pause() const;
   void begin_attempt();
   void check_markers();
@@ -71,6 +79,8 @@ class BackupCut {
   Instant created_;
   Instant deadline_;
   Instant retry_at_;
+  Instant hurry_sources_at_;
+  std::set<NodeId> prepared_;  // by their last answers to kPrepare
   std::optional<Result<void>> outcome_;
 
   // Of the current attempt; the marker's id is 0 between attempts.
@@ -81,8 +91,8 @@ class BackupCut {
   std::vector<PartitionId> ids_;
   std::uint64_t bytes_ = 0;  // of their data
   std::unique_ptr<Capture> capture_;
-  std::map<NodeId, std::vector<PartitionId>> sources_;  // of the partitions that are not here
-  std::size_t remote_ = 0;                              // how many of those are not captured yet
+  Sources sources_;         // of the partitions that are not here
+  std::size_t remote_ = 0;  // how many of those are not captured yet
   Instant keep_at_;
 };
 

@@ -22,17 +22,21 @@ struct BackupMessage {
     kRelease,    // either node has given it up
     kStream,     // body = a StreamCredit, for these partitions in this order (stream_sender.h)
     kPiece,      // from the source; body = a StreamPiece
+    // Before the capture, from cluster version 22 on (Checkpointer::prepare_backup()).
+    kPrepare,    // to their leader, which answers with one of the next two
+    kPreparing,  // the backup should wait
+    kPrepared,
   };
 
   Type type = Type::kLogMarker;
   std::vector<PartitionId> partitions = {};
-  std::uint64_t marker_id = 0;  // from kCaptured on
+  std::uint64_t marker_id = 0;  // from kCaptured to kPiece
   ByteView body = {};           // by default the marker
 
   static void each_field(auto& self, auto& field) {
     field.command_header(self.type, self.marker_id);
     field.arguments(self.body);
-    field.require(self.type <= Type::kPiece);
+    field.require(self.type <= Type::kPrepared);
   }
 
   Query to_query(NodeId from, NodeId to) const {

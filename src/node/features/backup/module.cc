@@ -184,6 +184,15 @@ bool BackupModule::on_query(const Query& query) {
   }
   if (message->type == Type::kReadPage) {
     pages_.serve(query);
+  } else if (message->type == Type::kPrepare) {
+    bool is_writing = false;
+    for (const auto id : message->partitions) {
+      auto* const partition = deps_.partitions.find(id);
+      is_writing = (partition != nullptr && partition->prepare_backup()) || is_writing;
+    }
+    deps_.cluster.queries.tell(
+        BackupMessage{is_writing ? Type::kPreparing : Type::kPrepared, message->partitions}
+            .to_query(query.to, query.from));
   } else if (message->type < Type::kCaptured) {
     if (const auto marker = BackupMarker::decode(message->body)) {
       on_marker(*message, *marker, query.from);

@@ -321,7 +321,7 @@ TEST(PeerFormats, ValuesThatAReceiverCannotHandleAreRejected) {
   EXPECT_FALSE(decode_message<TellMessage>(encode_message(TellMessage{WallMs(INT64_MIN), "x"})));
   EXPECT_FALSE(decode_message<ScriptCallNotice>(encode_message(ScriptCallNotice{"get", "a\r\n"})));
   EXPECT_FALSE(decode_message<PermitMessage>(from_hex("82009a010300"))) << "a size of -2";
-  EXPECT_FALSE(decode_message<BackupMessage>(from_hex("6c0014000100"))) << "an unknown type";
+  EXPECT_FALSE(decode_message<BackupMessage>(from_hex("6c001a000100"))) << "an unknown type";
 }
 
 Bytes read_file(const std::filesystem::path& path) {

@@ -86,6 +86,20 @@ TEST_F(DistantTransfers, ABackupTakesFewRoundTripsAndSurvivesLosses) {
   }
 }
 
+TEST_F(DistantTransfers, ABackupWaitsUntilTheSourceOfALargePartitionIsPrepared) {
+  start_filled();
+  auto writer = plain(leader(1));
+  for (auto i = kValues; i < 2 * kValues; ++i) {
+    ASSERT_EQ(writer.ask(fmt::format("SET {{b}}{} {}", i, value)), "OK");
+  }
+  cluster->run_for(3s);
+  int answers = 0;
+  intercept(BackupMessage::Type::kPrepared, [&answers](const Query&) { return ++answers < 3; });
+  expect_backup_of(2 * kValues);
+  EXPECT_GE(answers, 3);
+  cluster->intercept = {};
+}
+
 TEST_F(DistantTransfers, ASourceStopsAtTheWindowAndItsRestartFailsTheBackup) {
   start_filled();
   move_away(origin);
