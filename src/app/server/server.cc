@@ -148,6 +148,15 @@ int exit_code_of_failed_start(const Error& error) {
   return is_service && error.code == ErrorCode::kCorrupt ? EX_DATAERR : kFailed;
 }
 
+// A store in memory never opens the directory, so the node cannot make this check.
+Result<void> check_store_setting(const std::string& store, const std::string& data) {
+  if (store != "mem" || !is_data_directory(data)) {
+    return {};
+  }
+  return std::unexpected(node::refuse_changed_setting(
+      "store", store, fmt::format("store = rocks, with data in {}", data)));
+}
+
 int run_server(ServerFlags flags, Joiner* joiner) {
   auto config = flags.peer_start    ? flags.peer_start->config
                 : flags.links_start ? flags.links_start->config
@@ -165,9 +174,8 @@ int run_server(ServerFlags flags, Joiner* joiner) {
         kBadInput,
         "a memory budget needs --store rocks, because values above the budget are kept on disk");
   }
-  if (config->store == "mem" && is_data_directory(flags.data)) {
-    const auto present = fmt::format("store = rocks, with data in {}", flags.data);
-    return complain(kFailed, node::refuse_changed_setting("store", "mem", present).detail);
+  if (const auto same = check_store_setting(config->store, flags.data); !same) {
+    return complain(kFailed, same.error().detail);
   }
   auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
   found = found ? with_port_variables(*found, flags.environment) : found;
@@ -217,6 +225,11 @@ int run_server(ServerFlags flags, Joiner* joiner) {
 int run_with_peers(ServerFlags flags) {
   const std::string log_level = flags.log_level.empty() ? "info" : flags.log_level;
   set_up_log(log_level);
+  // Before the node asks its peers to admit it as an empty one.
+  const auto store = flags.store.empty() ? flags.environment.find("store") : flags.store;
+  if (const auto same = check_store_setting(store.value_or(""), flags.data); !same) {
+    return complain(kFailed, same.error().detail);
+  }
   const auto start = prepare_peer_start({flags.peers, unbracketed(flags.join.host), flags.join.port,
                                          flags.data, flags.store, flags.bind, flags.bind_peers,
                                          flags.bind_http, flags.probe_port, flags.environment});

@@ -13,11 +13,13 @@
 #include "model/levels/level_table.h"
 #include "model/main_words.h"
 #include "node/base/cluster/stored_settings.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr ByteView kBootstrapSettingsRecord = "bootstrap-settings";
+constexpr const char* kValueLimitSetting = "max_value_bytes";
 
 struct SettingDifference {
   std::string present;
@@ -107,24 +109,31 @@ Result<void> BootstrapSettings::open(const store::Store& store) {
   const auto& settings = runtime_.options().bootstrap_settings;
   accepted_ = *stored ? decode_bootstrap_settings(**stored) : settings;
   std::ranges::set_difference(settings, accepted_, std::inserter(changed_, changed_.end()));
-  return check_value_limit(store).and_then(
+  is_due_ = !*stored;
+  knows_value_limit_ = accepted_.contains(kValueLimitSetting);
+  return check_value_limit().and_then(
       [this] { return metadata_.is_formed() ? check(false) : Result<void>(); });
 }
 
-// The log's entries were applied under this limit. Before the first one, it may still be corrected.
-Result<void> BootstrapSettings::check_value_limit(const store::Store& store) {
-  const std::string name = "max_value_bytes";
+Result<void> BootstrapSettings::check_value_limit() const {
   const auto value = std::to_string(runtime_.options().kv.max_value_bytes);
-  return store.log(kMetaPartition).and_then([&](const store::LogExtent& log) -> Result<void> {
-    const auto before = std::exchange(accepted_[name], value);
-    is_due_ = before != value;
-    if (!is_due_ || before.empty() || log.last == Index() || KVORUM_MUTANT(kChangedValueLimit)) {
-      return {};
-    }
-    auto error = refuse_changed_setting(name, value, fmt::format("{} = {}", name, before));
-    error.detail += ". CONFIG SET proto-max-bulk-len raises the limit of a running cluster";
-    return std::unexpected(std::move(error));
-  });
+  const auto stored = accepted_.find(kValueLimitSetting);
+  if (stored == accepted_.end() || stored->second == value || KVORUM_MUTANT(kChangedValueLimit)) {
+    return {};
+  }
+  auto error = refuse_changed_setting(kValueLimitSetting, value,
+                                      fmt::format("{} = {}", kValueLimitSetting, stored->second));
+  error.detail += ". CONFIG SET proto-max-bulk-len raises the limit of a running cluster";
+  return std::unexpected(std::move(error));
+}
+
+// Only nodes with equal limits link, so a node that knows a leader has the cluster's limit. Until
+// then, a wrong one can be corrected.
+void BootstrapSettings::learn_value_limit() {
+  if (meta_.raft().leader()) {
+    accepted_[kValueLimitSetting] = std::to_string(runtime_.options().kv.max_value_bytes);
+    knows_value_limit_ = is_due_ = true;
+  }
 }
 
 void BootstrapSettings::compare() {

@@ -18,12 +18,20 @@ class BootstrapSettings {
   Result<void> open(const store::Store& store);
 
   // Compares the other changes, once group 0 has caught up.
-  void synchronize() { changed_.empty() ? void() : compare(); }
+  void synchronize() {
+    if (!knows_value_limit_) {
+      learn_value_limit();
+    }
+    if (!changed_.empty()) {
+      compare();
+    }
+  }
   void persist(store::Batch& batch);
 
  private:
   void compare();
-  Result<void> check_value_limit(const store::Store& store);
+  Result<void> check_value_limit() const;
+  void learn_value_limit();
   // Accepts the changes that the cluster has.
   Result<void> check(bool has_caught_up);
 
@@ -33,6 +41,7 @@ class BootstrapSettings {
   SettingValues accepted_;  // by this data directory
   SettingValues changed_;   // since, and not compared yet
   bool is_due_ = false;     // `accepted_` is not on disk
+  bool knows_value_limit_ = false;
 };
 
 }  // namespace kvorum::node

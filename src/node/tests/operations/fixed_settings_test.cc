@@ -39,5 +39,27 @@ TEST(FixedSettings, TheValueLimitCanChangeOnlyBeforeTheBootstrap) {
   EXPECT_EQ(cluster.ask(3, "GET k"), "\"v\"");
 }
 
+TEST(FixedSettings, AWrongValueLimitAtTheUpgradeCanBeCorrected) {
+  std::size_t limit = 2000;
+  TestCluster cluster(3, 1, [&](Options& options) { options.kv.max_value_bytes = limit; });
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(3, "SET k v"), "OK");
+  cluster.crash(3);
+  store::Batch batch;  // 0.9.0 did not record the limit
+  batch.operations.emplace_back(store::PutRecord{Bytes("bootstrap-settings"), Bytes()});
+  ASSERT_TRUE(cluster.node(3).store->write({&batch}));
+
+  cluster.isolate(3);  // as the handshake does with a node that has another limit
+  for (const std::size_t next : {3000, 2000}) {
+    limit = next;
+    cluster.crash(3);
+    cluster.start(3);
+    cluster.run_for(1s);
+  }
+  cluster.heal();
+  cluster.run_for(2s);
+  EXPECT_EQ(cluster.ask(3, "GET k"), "\"v\"");
+}
+
 }  // namespace
 }  // namespace kvorum::node::fixed_settings_test
