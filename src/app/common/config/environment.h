@@ -21,7 +21,8 @@ std::vector<std::string> split_list(std::string_view text);
 // All NAME=value entries of this process.
 std::vector<std::string> process_variables();
 // Those for the nodes that `kvorum cluster` and `kvorum run` start. The nodes' settings are in
-// their cluster.toml, so they inherit only the client variables and KVORUM_IO_THREADS.
+// their cluster.toml, so they inherit only the client variables, KVORUM_IO_THREADS and
+// KVORUM_PLAIN_USER.
 std::vector<std::string> local_node_variables();
 
 // Errors are kConfig, begin with the variable's name and never contain a secret.
