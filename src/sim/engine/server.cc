@@ -26,7 +26,7 @@ constexpr Duration kInputCost = std::chrono::nanoseconds(500);   // of each inpu
 constexpr Duration kStopPatience = 5s;
 
 node::Options node_options(const Options& from, NodeId self, const node::Identity& identity,
-                           std::uint64_t seed) {
+                           std::uint64_t seed, const store::Store& store) {
   node::Options options;
   options.cluster = identity.cluster;
   options.self = self;
@@ -74,8 +74,9 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.ingest_bytes = 200;  // so that checkpoints take both paths
   options.rewrite_bytes = seed % 2 == 0 ? 100 : options.rewrite_bytes;
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks
-  if (from.password_ms > 0) {
-    options.password = simulated_password(seed % kSimulatedPasswords);
+  if (from.password_ms > 0) {  // a new directory needs a password that its cluster has had
+    const bool is_new = !node::read_password_setting(store).value_or(std::nullopt);
+    options.password = simulated_password(is_new ? 0 : seed % kSimulatedPasswords);
     options.password_needs.peers = true;
     options.plain_user = "default";  // the clients skip the login
     for (std::uint64_t number = 0; number < kSimulatedPasswords; ++number) {
@@ -159,11 +160,7 @@ void Server::start() {
     incarnation_ = identity->incarnation;
     runs_on_copy_ = false;
   }
-  auto options = node_options(options_, id_, *identity, chances_.boots.next());
-  // A new directory would refuse a password that its cluster has never had.
-  if (options_.password_ms > 0 && !node::read_password_setting(*store_).value_or(std::nullopt)) {
-    options.password = simulated_password(0);
-  }
+  auto options = node_options(options_, id_, *identity, chances_.boots.next(), *store_);
   if (lists_alone_) {
     options.members = {id_};
   }
