@@ -26,24 +26,17 @@ bool reaches_imported_keys(const Command& command) {
   return has_keys || is_script(command) || is_transaction(command.op) || is_once(command.op);
 }
 
-std::unexpected<Error> closed_by_import(const Keyspace& keyspace) {
-  return fail(ErrorCode::kLoading,
-              "an import into keyspace '{}' has not finished. If it was killed, run kvorum import "
-              "--finish, or repeat it with --replace. CLIENT IMPORT-SOURCE ON exempts a connection",
-              keyspace.name);
-}
-
 }  // namespace
 
 Result<void> check_imports(const Session& session, const Command& command, const Keyspace& selected,
                            const KeyspaceTable& table) {
   if (is_closed_by_import(session, selected) && reaches_imported_keys(command)) {
-    return closed_by_import(selected);
+    return std::unexpected(closed_by_import(selected));
   }
   if (command.op == Op::kFlush && command.number != 0) {
     for (const auto& other : table.keyspaces) {
       if (is_closed_by_import(session, other) && flushes_all(selected, other)) {
-        return closed_by_import(other);
+        return std::unexpected(closed_by_import(other));
       }
     }
   }

@@ -4,13 +4,10 @@
 #include "base/error.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
+#include "node/base/cluster/keyspaces.h"
 #include "node/base/session/session.h"
 
 namespace kvorum::node {
-
-inline bool is_closed_by_import(const Session& session, const Keyspace& keyspace) {
-  return keyspace.importing && !session.client.import_source;
-}
 
 // Refuses a command that would read or change the keys of a closed keyspace.
 Result<void> check_imports(const Session& session, const Command& command, const Keyspace& selected,

@@ -98,6 +98,30 @@ void Keyspaces::on_metadata() const {
       changes_.sessions.connections().on_session_outdated(id);
     }
   }
+  if (std::ranges::any_of(table().keyspaces, &Keyspace::importing)) {
+    const auto is_blocking = [](const Session& session) {
+      return !session.queue.empty() && session.queue.front().request->is_blocking();
+    };
+    for (const auto* session : changes_.sessions.select(is_blocking)) {
+      changes_.runtime.wake(session->id);  // its request calls unblock_if_closed()
+    }
+  }
+}
+
+Error closed_by_import(const Keyspace& keyspace) {
+  return {ErrorCode::kLoading,
+          fmt::format("an import into keyspace '{}' has not finished. If it was killed, run kvorum "
+                      "import --finish, or repeat it with --replace. CLIENT IMPORT-SOURCE ON "
+                      "exempts a connection",
+                      keyspace.name)};
+}
+
+// Only the origin of a forwarded command knows whether its connection is exempt.
+void Keyspaces::unblock_if_closed(const Session& session, Request& request) const {
+  const auto* const keyspace = session.lane == nullptr ? of(session) : nullptr;
+  if (keyspace != nullptr && is_closed_by_import(session, *keyspace)) {
+    request.unblock(closed_by_import(*keyspace));
+  }
 }
 
 Error Keyspaces::missing() const {

@@ -18,6 +18,11 @@
 
 namespace kvorum::node {
 
+inline bool is_closed_by_import(const Session& session, const Keyspace& keyspace) {
+  return keyspace.importing && !session.client.import_source;
+}
+Error closed_by_import(const Keyspace& keyspace);
+
 class Keyspaces {
  public:
   Keyspaces(Membership& membership, const Metadata& metadata, const QuorumHealth& health,
@@ -54,6 +59,8 @@ class Keyspaces {
   bool is_dropped(PartitionId id) const { return metadata_.is_dropped(id); }
   // The error for a session without a keyspace.
   Error missing() const;
+  // Ends the wait of the session's blocking request if an import has closed its keyspace.
+  void unblock_if_closed(const Session& session, Request& request) const;
   // Whether this name or number is that of the session's keyspace.
   bool is_selected(const Session& session, ByteView keyspace) const;
   RequestPtr make_flush(const Keyspace& keyspace, bool all_databases, const Terms& terms) const;

@@ -168,6 +168,7 @@ bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }
+  deps_.keyspaces.unblock_if_closed(session, *this);
   if (successor_ == nullptr && waiter_->origin != nullptr) {
     deps_.waiters.follow_origin(*waiter_);
   }

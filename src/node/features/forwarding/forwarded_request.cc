@@ -250,6 +250,8 @@ bool ForwardedRequest::ready(Session& session) {
 bool ForwardedRequest::receive(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
+  } else if (is_blocked()) {
+    deps_.cluster.keyspaces.unblock_if_closed(session, *this);
   }
   if (calls_.size() > 1 && access == Access::kRead) {
     std::size_t bytes = 0;

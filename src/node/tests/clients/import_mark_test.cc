@@ -39,6 +39,24 @@ TEST_F(ImportMarkTest, ExemptionAppliesToTheRestOfItsPipeline) {
       ElementsAre("OK", "OK", "OK", StartsWith("-LOADING")));
 }
 
+TEST_F(ImportMarkTest, EndsTheWaitOfBlockedClientsUnlessTheyAreExempt) {
+  TestClient worker(cluster, 2, "main");
+  TestClient exempt(cluster, 3, "main");
+  ASSERT_EQ(exempt.ask("CLIENT IMPORT-SOURCE ON"), "OK");
+  worker.send("BLPOP jobs 0");
+  cluster.run_for(500ms);
+  exempt.send("BLPOP jobs 0");
+  cluster.run_for(500ms);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE IMPORT main BEGIN"), "OK");
+  TestClient importer(cluster, 1, "main");
+  EXPECT_THAT(importer.packet({"CLIENT IMPORT-SOURCE ON", "RPUSH jobs a b"}),
+              ElementsAre("OK", "2"));
+  cluster.run_for(500ms);
+  EXPECT_THAT(worker.last(), StartsWith("-LOADING"));
+  EXPECT_EQ(exempt.last(), R"(["jobs" "a"])");
+  EXPECT_EQ(importer.ask("LLEN jobs"), "1");
+}
+
 TEST_F(ImportMarkTest, FlushAllFromAnotherDatabaseIsRefused) {
   ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE db9 ordered"), "OK");
   ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE IMPORT db9 BEGIN"), "OK");

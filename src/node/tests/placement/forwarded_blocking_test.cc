@@ -50,6 +50,18 @@ class ForwardedBlockingTest : public ForwardingFixture {
   std::uint32_t follower = 0;
 };
 
+TEST_F(ForwardedBlockingTest, AnImportEndsTheWait) {
+  auto waiting = plain(origin);
+  waiting.send("BLPOP b 0");
+  cluster->run_for(500ms);
+  ASSERT_EQ(cluster->ask(host, "KV.KEYSPACE IMPORT main BEGIN"), "OK");
+  auto importer = plain(host);
+  EXPECT_THAT(importer.packet({"CLIENT IMPORT-SOURCE ON", "RPUSH b x"}), ElementsAre("OK", "1"));
+  cluster->run_for(500ms);
+  EXPECT_THAT(waiting.last(), StartsWith("-LOADING"));
+  EXPECT_EQ(importer.ask("LLEN b"), "1");
+}
+
 TEST_F(ForwardedBlockingTest, AReaderThatCountsAsBlockedGetsTheNextEntry) {
   delay(origin, host, 200ms);
   auto reader = plain(origin);
