@@ -5,6 +5,14 @@
 #include "model/keyspaces/partitions.h"
 
 namespace kvorum::node {
+namespace {
+
+bool is_unmarked_fast(const Keyspace* keyspace) {
+  return keyspace != nullptr && keyspace->leaderless() &&
+         keyspace->use.state != KeyspaceUse::State::kUsed && keyspace->name == kFastKeyspace;
+}
+
+}  // namespace
 
 FirstWrite::FirstWrite(Runtime& runtime, ClusterModule& cluster, MetadataGroup& meta,
                        const Leaderless& replica)
@@ -19,22 +27,18 @@ FirstWrite::FirstWrite(Runtime& runtime, ClusterModule& cluster, MetadataGroup& 
               "the first write to keyspace 'fast' needs a majority of the nodes; nothing was done"},
           CommandGate::Arrival::kKept) {}
 
-const Keyspace* FirstWrite::unmarked(const Keyspace* keyspace) const {
-  if (keyspace == nullptr || !keyspace->leaderless() ||
-      keyspace->use.state == KeyspaceUse::State::kUsed || keyspace->name != kFastKeyspace) {
+// A node that does not track the use still honors what it reported before a restart, and what the
+// others have reported.
+const Keyspace* FirstWrite::awaiting_mark() const {
+  const auto* const fast = cluster_.metadata.keyspaces().find(kFastKeyspace);
+  if (!is_unmarked_fast(fast) || !cluster_.version.allows(kKeyspaceUseSince)) {
     return nullptr;
   }
-  return runtime_.options().tracks_fast_use || keyspace->use != KeyspaceUse() ? keyspace : nullptr;
-}
-
-const Keyspace* FirstWrite::awaiting_mark() const {
-  return cluster_.version.allows(kKeyspaceUseSince)
-             ? unmarked(cluster_.metadata.keyspaces().find(kFastKeyspace))
-             : nullptr;
+  return runtime_.options().tracks_fast_use || fast->use != KeyspaceUse() ? fast : nullptr;
 }
 
 RequestPtr FirstWrite::hold(const Session& session, const Invocation& call) {
-  if (unmarked(cluster_.keyspaces.of(session)) == nullptr || session.login.user == nullptr) {
+  if (!is_unmarked_fast(cluster_.keyspaces.of(session)) || session.login.user == nullptr) {
     return nullptr;
   }
   const auto [args, spec] = call.innermost();

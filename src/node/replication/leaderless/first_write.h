@@ -34,8 +34,7 @@ class FirstWrite {
   void on_metadata() { gate_.wake_if_open(); }
 
  private:
-  // Null unless the keyspace's use is tracked, and it has no mark yet.
-  const Keyspace* unmarked(const Keyspace* keyspace) const;
+  // The keyspace `fast` if writes to it have to wait for the mark, and otherwise null.
   const Keyspace* awaiting_mark() const;
   bool has_records(const Keyspace& keyspace) const;
   // Whether this node would still hold writes after a crash.

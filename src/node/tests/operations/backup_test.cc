@@ -123,6 +123,20 @@ std::unique_ptr<TestCluster> restored(ByteView file, std::uint32_t nodes,
   return cluster;
 }
 
+TEST(BackupWithoutANode, IsIncompleteOnlyIfFastIsUsed) {
+  for (const bool is_used : {false, true}) {
+    TestCluster cluster(3, 1, [](Options& options) { options.tracks_fast_use = true; });
+    settle(cluster);
+    cluster.run_for(3s);  // all nodes report that `fast` is empty
+    if (is_used) {
+      ASSERT_EQ(run(cluster, 3, {"SELECT fast", "SET k v"}), "OK");
+    }
+    cluster.crash(3);
+    cluster.run_for(3s);
+    EXPECT_EQ(warnings_of(download(cluster, 1)).size(), is_used ? 1U : 0U);
+  }
+}
+
 TEST(Restore, RefusesADamagedPasswordRecord) {
   kv::Machine meta(kMetaPartition, {});
   kv::TestLog(meta).apply(kv::Spec{Op::kSet, {Bytes(kPasswordKey), "damaged"}});
