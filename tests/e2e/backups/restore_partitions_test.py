@@ -69,6 +69,8 @@ class RestorePartitions(ClusterTest):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "orders", "ordered", "partitions=3")
 
     def back_up(self, cluster):
+        for node in range(1, cluster.nodes + 1):  # a refilling replica makes a backup incomplete
+            run("ready", "-p", cluster.port(node), "--wait", "60s")
         run("backup", "-p", cluster.port(1), "--out", self.file)
 
     def divide(self, cluster, *flags):

@@ -150,6 +150,8 @@ class Upgrade(unittest.TestCase):
 
     def check_older_program_refuses_backups(self):
         file = os.path.join(self.cluster.dir, "backup")
+        for node in (1, 2, 3):  # a refilling replica makes a backup incomplete
+            run("ready", "-p", self.cluster.port(node), "--wait", "60s")
         run("backup", "-p", self.cluster.port(3), "--out", file)
         done = subprocess.run([release(), "restore", file, "--data", file + ".restored"],
                               capture_output=True, text=True, timeout=60)
