@@ -18,8 +18,9 @@ Context or_nothing_seen(const Context& context) {
 
 }  // namespace
 
-bool ClientContext::belongs_to(ByteView key) const {
-  return key_hash == 0 || key_hash == checksum(key) || KVORUM_MUTANT(kForeignContext);
+bool ClientContext::belongs_to(KeyspaceId keyspace, ByteView key) const {
+  return key_hash == 0 || key_hash == context_key_hash(keyspace, checksum(key)) ||
+         KVORUM_MUTANT(kForeignContext);
 }
 
 std::string format_client_context(const Context& versions, std::uint64_t key_hash) {

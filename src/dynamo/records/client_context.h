@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "dynamo/core.h"
 #include "dynamo/records/version.h"
 
@@ -14,10 +15,15 @@ namespace kvorum::dynamo {
 // A context as a client holds it. Its text is that of `versions`, and then "-" and the hash.
 struct ClientContext {
   Context versions;
-  std::uint64_t key_hash = 0;  // checksum() of its key; 0 if any key accepts it
+  std::uint64_t key_hash = 0;  // context_key_hash() of its key; 0 if any key accepts it
 
-  bool belongs_to(ByteView key) const;
+  bool belongs_to(KeyspaceId keyspace, ByteView key) const;
 };
+
+// Keys with the same name in different keyspaces get different hashes.
+inline std::uint64_t context_key_hash(KeyspaceId keyspace, std::uint64_t key_checksum) {
+  return key_checksum ^ keyspace.value();
+}
 
 std::string format_client_context(const Context& versions, std::uint64_t key_hash);
 kvorum::Result<ClientContext> parse_client_context(ByteView text);

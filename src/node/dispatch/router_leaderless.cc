@@ -58,7 +58,7 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
       (command.op != Op::kDel || command.args.size() != 1)) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT applies only to SET, or to DEL of one key");
   }
-  if (around.context && !around.context->belongs_to(command.args[0])) {
+  if (around.context && !around.context->belongs_to(keyspace.id, command.args[0])) {
     return fail(ErrorCode::kGeneric,
                 "the context belongs to another key: read this key, and send that reply's context");
   }

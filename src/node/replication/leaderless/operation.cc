@@ -434,7 +434,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   }
   session.leaderless.waited_for.clear();
   deps_.tokens.on_read(session, terms_, *row, now);
-  session.leaderless.context_key = context_key();
+  session.leaderless.context_key = context_key(session.keyspace);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }
@@ -463,9 +463,11 @@ bool LeaderlessOperation::query_at_once(Session& session, const Command& command
   return true;
 }
 
-std::uint64_t LeaderlessOperation::context_key() const {
+std::uint64_t LeaderlessOperation::context_key(KeyspaceId keyspace) const {
   const auto is_first = [this](std::uint64_t key) { return key == keys_.front(); };
-  return !keys_.empty() && std::ranges::all_of(keys_, is_first) ? keys_.front() : 0;
+  return !keys_.empty() && std::ranges::all_of(keys_, is_first)
+             ? dynamo::context_key_hash(keyspace, keys_.front())
+             : 0;
 }
 
 void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo::Result> results,
@@ -509,7 +511,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
       }
     }
   }
-  session.leaderless.context_key = context_key();
+  session.leaderless.context_key = context_key(session.keyspace);
   if (!keeps_siblings(deps_.keyspaces.of(session))) {
     session.leaderless.context = result.row.context;
   } else if (writes() && results.size() == 1) {

@@ -127,7 +127,7 @@ class LeaderlessOperation final : public DataRequest {
   bool read_at_once(Session& session, const Command& command);
   bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
   // The hash that the reply's context carries; 0 if the command has several keys.
-  std::uint64_t context_key() const;
+  std::uint64_t context_key(KeyspaceId keyspace) const;
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
   // Without a stamp. Empty if the partition's epoch may have changed since the request arrived.
   LwwPosition position_in(const Session& session, PartitionId partition, const Terms& terms,

@@ -387,6 +387,9 @@ TEST(ContextKeys, AnotherKeyRefusesAContextUnlessItHasNoHash) {
     EXPECT_THAT(one.ask("KV.CONTEXT " + context + " DEL ann"), HasSubstr("another key"));
   }
   EXPECT_EQ(one.ask("GET ann"), "\"milk\"");
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE wishes leaderless conflict=siblings"), "OK");
+  Client other(cluster, 1, "wishes");
+  EXPECT_THAT(other.ask("KV.CONTEXT " + context + " SET bob tea"), HasSubstr("another key"));
   const auto versions = context.substr(0, context.find('-'));
   for (const auto& cut : {versions + "-", context.substr(0, context.size() - 1)}) {
     EXPECT_THAT(one.ask("KV.CONTEXT " + cut + " SET bob tea"), HasSubstr("malformed"));

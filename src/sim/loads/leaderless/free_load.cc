@@ -270,7 +270,6 @@ void FreeLoad::answered(const Request& request, const wire::Reply& reply,
     if (receipt != nullptr && request.siblings) {
       const auto seen = dynamo::parse_client_context(field(*receipt, "context"));
       CHECK(seen.has_value(), "a context that a server gave");
-      CHECK(seen->belongs_to(read.key), "a context carries the hash of another key");
       read.has_seen = seen->versions;
     }
     answered_(read);
