@@ -82,8 +82,15 @@ bool follows_precedence(const PolicyHistory& history, const PolicyRequest& reque
     const auto choices = possible_choices(history, request, key, period, false);
     // A request whose counts were raised by a change reports them instead of a level's name. That
     // happens to a queued write, and during the transition of a prefix policy.
+    const bool may_have_queued =
+        request.write && (choices.size() > 1 || history.values(kWSetting, period).size() > 1);
+    const bool may_be_in_transition = std::ranges::any_of(kPolicyPrefixes, [&](const char* prefix) {
+      return key.starts_with(prefix) &&
+             history.values(level_setting(kTunableKeyspace, prefix), period).size() > 1;
+    });
     const bool was_raised = request.leaderless && !request.named && request.asked == request.met &&
-                            request.asked.starts_with("w=");
+                            request.asked.starts_with("w=") &&
+                            (may_have_queued || may_be_in_transition);
     return std::ranges::any_of(choices, [&](const LevelChoice& choice) {
       // So does a leaderless keyspace during a transition.
       return choice.source == request.source &&
