@@ -13,6 +13,8 @@ bool allowed_in_transaction(Op op) {
          op != Op::kForgetScripts && op != Op::kLoadLibrary && op != Op::kDropLibraries;
 }
 
+bool can_put_back(ByteView name) { return name == "lpush" || name == "rpush" || name == "zadd"; }
+
 }  // namespace
 
 Workload::Request::Request(const Command& command) : op(command.op) { encode(command, encoded); }
@@ -90,6 +92,11 @@ Workload::Request Workload::command(const kv::Machine& machine, bool (*allowed)(
       parsed->flags |= kIfVersion;
       parsed->number2 = static_cast<std::int64_t>(machine.version_of(parsed->args[0]).packed);
       description_ += fmt::format("kv.if {} ", parsed->number2);
+    }
+    if (parsed->op == Op::kCall && can_put_back(args[0]) && total_ % 5 == 0) {
+      parsed->flags |= kRestoresDeadline;
+      parsed->number2 = now_.value() + static_cast<std::int64_t>(total_ % 7) * 1000 - 1000;
+      description_ += fmt::format("(put back with the deadline {}) ", parsed->number2);
     }
     if (args[0] == "dump") {
       keep_dump(machine, *parsed);
