@@ -26,7 +26,7 @@ SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",
                          "Credentials.AnUnseen*:UsersOfNodes.APasswordCloses*:FixedSettings.*:"
                          "DroppedKeyspaceTest.ItsNumber*:CopiedDirectory.*:"
                          "ClusterClockTest.*:*Rewrites.*:HostChangeTest.WritesAvoid*"
-                         ":PutBackDeadlines.*:PrefixTransitions.*:ContextKeys.*",
+                         ":PutBackDeadlines.*",
             "store-test": "Staged.*:ReplacedData.*"}
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {

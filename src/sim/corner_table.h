@@ -501,6 +501,9 @@ inline constexpr Corner kCommonCorners[] = {
     {"ranges",
      "range_clients=12 index_idle_ms=1 index_slice_keys=1 checkpoint_ms=50 log_keep_kb=1 "
      "crash_ms=1000 fault_for_ms=100 request_timeout_ms=1000 faults_end_ms=6000"},
+    // Contexts go to other keys, and a prefix policy trades W for R. Slow disks prolong that.
+    {"leaderless-drill",
+     "leaderless_drill=1 nodes=3 clients=1 operations=20 disk_mean_us=10000 faults_end_ms=0"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "
