@@ -52,6 +52,24 @@ TEST_F(TransactionMemory, NoPartTakesEffectThroughAnyNode) {
   }
 }
 
+TEST_F(TransactionMemory, NoPartTakesEffectThroughALaggingNode) {
+  const auto replicas = holders(1);
+  const auto behind = replicas.front() != leader(1) ? replicas.front() : replicas.back();
+  auto current = in(leader(1));
+  auto lagging = in(behind);
+  const auto before = lagging.count();
+  cluster->deaf.emplace(NodeId(behind), PartitionId(1));
+  ASSERT_EQ(current.ask("RENAME list open"), "OK");
+  for (const auto* line : {"MULTI", "RENAME open closed", "LPOP closed 30", "EXEC"}) {
+    lagging.send(line);
+  }
+  cluster->run_for(10ms);
+  cluster->deaf.clear();
+  ASSERT_TRUE(cluster->run_until([&] { return lagging.count() == before + 4; }));
+  EXPECT_THAT(lagging.last().substr(0, 100), is_refused());
+  EXPECT_EQ(current.ask("LLEN open"), "30");
+}
+
 TEST_F(TransactionMemory, OneThatFitsRunsAsBefore) {
   for (const auto at : nodes) {
     EXPECT_THAT(exec(at, {"RPUSH list a", "LREM list -1 a", "INCR list", "LLEN list"}),
