@@ -57,7 +57,7 @@ void announce_partitions(const node::PartitionPlan& plan) {
         "  - scripts and functions, including the keys that they do not declare\n"
         "KEYS, SCAN, DBSIZE, RANDOMKEY and FLUSHDB will not be atomic, and will fail in "
         "transactions.\n"
-        "The exception is a keyspace with scope=partition (see KV.KEYSPACE ALTER), which allows\n"
+        "The exception is a keyspace with scope=transaction (see KV.KEYSPACE ALTER), which allows\n"
         "MGET, MSET, DEL, UNLINK, EXISTS and TOUCH across partitions, but not atomically.\n",
         stderr);
   }

@@ -1,5 +1,7 @@
 #include "node/dispatch/router.h"
 
+#include <fmt/format.h>
+
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -58,12 +60,14 @@ RequestPtr in_local_lane(RequestPtr&& routed) {
 }
 
 // The code's default text must stay as it is, because a script can store it.
-[[gnu::cold]] std::unexpected<Error> cross_slot(bool scope_would_help = false) {
+[[gnu::cold]] std::unexpected<Error> cross_slot(bool scope_would_help = false,
+                                                bool is_exec = false) {
   return fail(ErrorCode::kCrossSlot,
               "Keys in request don't hash to the same partition; give them one hash tag, as in "
               "{{user1}}:a and {{user1}}:b{}",
-              scope_would_help ? ", or set scope=partition on the keyspace, which makes the "
-                                 "command atomic only per partition"
+              scope_would_help ? fmt::format(", or set scope={} on the keyspace, which makes the "
+                                             "command atomic only per partition",
+                                             is_exec ? "partition" : "transaction")
                                : "");
 }
 
@@ -169,7 +173,8 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
 Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace,
                                 const Command& command, Terms& terms, const Route& route) const {
   if (route.destination == Destination::kCrossSlot) {
-    return cross_slot(session.door != Door::kCluster && route.extent == Extent::kDivisible);
+    return cross_slot(session.door != Door::kCluster && route.extent == Extent::kDivisible,
+                      is_transaction(command.op));
   }
   terms.partition = route.partition;
   terms.met = command.op == Op::kWatch ? Level{} : terms.met;
@@ -296,7 +301,8 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
   if (keyspace.partitions > 1 || command.op == Op::kScan) {
     const auto spread = spread_of(keyspace, command);
     if (!spread || spread->crosses) {
-      return spread ? cross_slot(is_divisible(keyspace, command)) : std::unexpected(spread.error());
+      return spread ? cross_slot(is_divisible(keyspace, command), is_transaction(command.op))
+                    : std::unexpected(spread.error());
     }
     terms.partition = spread->slot ? keyspace.partition_of(*spread->slot) : terms.partition;
   }

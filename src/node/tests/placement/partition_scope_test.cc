@@ -49,7 +49,7 @@ TEST_F(PartitionScopeTest, EverythingElseStaysInOnePartition) {
   for (const auto& lines : cases) {
     EXPECT_THAT(plain(origin).packet(lines).back(), StartsWith("-CROSSSLOT")) << lines.front();
   }
-  EXPECT_THAT(plain(origin).ask("MGET a b"), testing::ContainsRegex("hash tag.*scope=partition"));
+  EXPECT_THAT(plain(origin).ask("MGET a b"), testing::ContainsRegex("hash tag.*scope=transaction"));
   EXPECT_THAT(plain(origin).ask("RENAME a b"), testing::EndsWith("{user1}:b"));
   EXPECT_EQ(cluster->ask(origin, "DBSIZE"), "0");
   EXPECT_THAT(cluster->ask(1, "KV.KEYSPACE ALTER main scope=x"),

@@ -20,8 +20,7 @@ TEST_F(PlacedKeyspaceTest, SixNodesKeepHalfEach) {
   expect_replicas(3);
   int keys = 0;
   for (const auto at : nodes) {
-    EXPECT_EQ(cluster->node(at).store->partitions()->size(),
-              1 + 1 + 2);  // with group 0 and db1
+    EXPECT_EQ(cluster->node(at).store->partitions()->size(), 1 + 1 + 2);  // with group 0 and db1
     EXPECT_THAT(cluster->ask(at, "KV.MEMBERS"), HasSubstr(R"("settled" 1)"));
     EXPECT_THAT(cluster->ask(at, "KV.WHERE b"),
                 HasSubstr(fmt::format(R"("leader" {})", leader(1))));
