@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "kv/machine/machine.h"
+#include "model/command.h"
 #include "model/keyspaces/partitions.h"
 #include "sim/drills/pop_check.h"
 #include "sim/engine/chance.h"
@@ -115,6 +116,32 @@ void check_cancellation(Caller& caller, NodeId producer) {
   }
 }
 
+// The origin has not applied the write that makes the transaction too large.
+void check_large_transaction(Caller& caller, NodeId origin) {
+  constexpr const char* kSource = "{large}open";
+  constexpr const char* kTarget = "{large}closed";
+  auto& cluster = caller.cluster();
+  const auto leader = cluster.leader(cluster.partition_of("main", kSource));
+  if (!leader || leader == origin || !cluster.running(origin) ||
+      cluster.servers().at(origin)->hello().version < kNewestVersion) {
+    return;
+  }
+  // Nine copies of this sparse string exceed the default of command_memory_bytes.
+  Caller::Args read(10, kTarget);
+  read.front() = "MGET";
+  cluster.network().clog(*leader, origin, 50ms);
+  caller.insist({*leader}, {"SETBIT", kSource, "1000000000", "1"});
+  const auto reply =
+      caller.await_last(origin, {{"MULTI"}, {"RENAME", kSource, kTarget}, read, {"EXEC"}});
+  cluster.network().clog(*leader, origin, {});
+  if (reply.elements.size() == 2 && !reply.elements[0].is_error() && reply.elements[1].is_error()) {
+    cluster.fail(Failure::kSafety, "a transaction takes effect as a whole",
+                 fmt::format("node {} ran RENAME, but MGET got '{}'", origin.value(),
+                             reply.elements[1].text));
+  }
+  caller.insist({*leader}, {"DEL", kSource, kTarget});
+}
+
 }  // namespace
 
 void check_forwarding(Caller& caller) {
@@ -134,6 +161,9 @@ void check_forwarding(Caller& caller) {
   }
   if (cluster.options().consumers != 0 && cluster.options().eviction == 0) {
     check_forwarded_pops(caller);
+    for (const auto origin : cluster.nodes_in_service()) {
+      check_large_transaction(caller, origin);
+    }
   }
   const auto node = caller.any_node(random);
   caller.insist({node}, {"ACL", "SETUSER", "tenant", "on", "nopass", "~*", "+@all", "db=1"});

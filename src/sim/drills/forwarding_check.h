@@ -7,7 +7,8 @@ namespace kvorum::sim {
 
 // Through every node, keyspace-wide commands cover all partitions, and a script has its user's
 // permissions. A blocked pop ends with its connection. Flushes the placed keyspaces. A run
-// with consumers and no maxmemory then gets the checks of pop_check.h.
+// with consumers and no maxmemory then gets the checks of pop_check.h, and a transaction that is
+// too large must have no effect at a lagging node.
 void check_forwarding(Caller& caller);
 
 // Closes all connections. No node may then hold memory for clients.
