@@ -63,8 +63,10 @@ void CopyGuard::tick() {
     end_waiting();
   } else if (const auto unmet = unmet_voters(); unmet.empty()) {
     end_waiting();
-  } else if (runtime.now().mono >= runtime.started() + runtime.options().vote_again_after &&
-             others_have_leaders()) {
+  } else if (!others_have_leaders()) {
+    no_leader_at_ = runtime.now().mono;
+  } else if (runtime.now().mono >=
+             std::max(no_leader_at_, runtime.started()) + runtime.options().vote_again_after) {
     deps_.rollback.fence(fmt::format(
         "this node runs on a copy of its data directory, and cannot compare it with that of {}",
         status::name_nodes(unmet)));
@@ -124,7 +126,8 @@ std::vector<NodeId> CopyGuard::unmet_voters() const {
   return unmet;
 }
 
-// A new disk regains its vote only in groups that have a majority without it.
+// A new disk regains its vote only in groups that have a majority without it. A waiting
+// copy knows a leader only if it is the group's sole voter.
 bool CopyGuard::others_have_leaders() const {
   return !deps_.partitions.any([this](const Partition& partition) {
     const auto knows_leader = [&](const auto& one) {
@@ -133,7 +136,7 @@ bool CopyGuard::others_have_leaders() const {
              group->second.has_leader;
     };
     const bool is_needed = partition.id() == kMetaPartition || partition.raft().votes();
-    return is_needed && !partition.raft().leader() && std::ranges::none_of(surveys_, knows_leader);
+    return is_needed && (partition.raft().leader() || std::ranges::none_of(surveys_, knows_leader));
   });
 }
 

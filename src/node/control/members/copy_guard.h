@@ -57,6 +57,7 @@ class CopyGuard {
   std::map<NodeId, Survey> surveys_;
   std::map<PartitionId, raft::Tombstone> promises_;  // also of groups that are not open yet
   Instant ask_at_;
+  Instant no_leader_at_;  // when the others last lacked a leader
   bool is_mark_obsolete_ = false;
 };
 

@@ -188,6 +188,23 @@ TEST_F(CopiedDirectory, CopiesOfAllNodesStart) {
   EXPECT_TRUE(returns(2, "\"v\""));
 }
 
+TEST_F(CopiedDirectory, CopiesWaitForALateNodeAndKeepTheirVotes) {
+  TestCluster cluster(3, 1, [](Options& options) { options.vote_again_after = 1s; });
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
+  for (const std::uint32_t id : {1, 2, 3}) {
+    cluster.crash(id);
+  }
+  start_as_copy(cluster, 1);
+  start_as_copy(cluster, 2);
+  cluster.run_for(4s);
+  start_as_copy(cluster, 3);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(3, "GET k") == "\"v\""; }, 30s));
+  for (const std::uint32_t id : {1, 2, 3}) {
+    EXPECT_NE(cluster.node(id).node, nullptr) << id;
+  }
+}
+
 TEST_F(CopiedDirectory, VotesOnlyForALogAsNewAsThoseOfAllVoters) {
   ASSERT_EQ(cluster_.ask(1, "KV.LEAD"), "OK");
   cluster_.run_for(1s);
