@@ -11,6 +11,7 @@ namespace {
 
 constexpr const char* kArchivePrefix = "unreplicated-";
 constexpr const char* kArchiveSuffix = ".rdb";
+constexpr const char* kUnfinishedArchiveInfix = ".rdb.partial-";  // of OutputFile, after a crash
 
 }  // namespace
 
@@ -21,6 +22,9 @@ ArchiveFiles::ArchiveFiles(const std::string& directory) : directory_(directory)
     const auto name = at->path().filename().string();
     if (name.starts_with(kArchivePrefix) && name.ends_with(kArchiveSuffix)) {
       paths_.insert(at->path().string());
+    } else if (name.starts_with(kArchivePrefix) && name.contains(kUnfinishedArchiveInfix)) {
+      std::error_code ignored;
+      std::filesystem::remove(at->path(), ignored);
     }
   }
 }

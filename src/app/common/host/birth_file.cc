@@ -47,8 +47,15 @@ Result<void> renew_birth_file(const std::string& path) {
       ::fsync(descriptor) == 0 && ::rename(partial.c_str(), file.c_str()) == 0;
   const int error = errno;
   ::close(descriptor);
-  return is_written ? Result<void>()
-                    : fail(ErrorCode::kIo, "{}: {}", file, std::generic_category().message(error));
+  if (!is_written) {
+    return fail(ErrorCode::kIo, "{}: {}", file, std::generic_category().message(error));
+  }
+  // Otherwise every restart would look like a copy.
+  if (birth_time_of(file) != text) {
+    ::unlink(file.c_str());
+    return fail(ErrorCode::kIo, "the file system of {} does not keep birth times", path);
+  }
+  return {};
 }
 
 }  // namespace kvorum::app
