@@ -370,7 +370,7 @@ void Replica::refresh_metadata() {
     cluster_.keyspaces.on_metadata();
     leaderless_.first_write.on_metadata();
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
-    leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
+    leaderless_.fencing.adopt_table();
     share_stored_flushes();
     query_.server.retry_held();
     policies_.wake_waiting();

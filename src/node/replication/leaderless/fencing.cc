@@ -74,6 +74,32 @@ void Fencing::register_replica() {
   deps_.meta.propose(command, ConnId());
 }
 
+Incarnation Fencing::fenced_replica() const {
+  const auto own = deps_.metadata.replicas().find(deps_.runtime.self());
+  const bool is_fenced = own != deps_.metadata.replicas().end() && own->second.fenced &&
+                         deps_.leaderless.started_over_from() != own->second.incarnation;
+  return is_fenced ? own->second.incarnation : Incarnation();
+}
+
+// A move skips a node only after its fence, and would drop the writes that it has yet to save. The
+// stored table keeps the old placement under a lower version, so that group 0's table replaces it
+// after a restart too.
+void Fencing::adopt_table() {
+  auto table = deps_.metadata.keyspaces();
+  if (deps_.runtime.options().write_archive != nullptr && fenced_replica()) {
+    for (auto& keyspace : table.keyspaces) {
+      const auto* held = deps_.leaderless.table().find(keyspace.id);
+      if (keyspace.leaderless() && held != nullptr && held->generation == keyspace.generation &&
+          held->first_partition == keyspace.first_partition &&
+          held->placement != keyspace.placement) {
+        keyspace = *held;
+        table.version = deps_.metadata.keyspaces().version - 1;
+      }
+    }
+  }
+  deps_.leaderless.configure(table, deps_.clock.now());
+}
+
 void Fencing::refresh() {
   std::vector<ReplicaId> fenced;
   std::vector<ReplicaId> registered;
@@ -89,10 +115,8 @@ void Fencing::refresh() {
   const auto own = deps_.metadata.replicas().find(deps_.runtime.self());
   preceded_ = preceded_ || (own != deps_.metadata.replicas().end() &&
                             own->second.incarnation != deps_.leaderless.replica());
-  if (!KVORUM_MUTANT(kKeepFenced) && own != deps_.metadata.replicas().end() && own->second.fenced &&
-      deps_.leaderless.may_start_over() &&
-      deps_.leaderless.started_over_from() != own->second.incarnation) {
-    on_fenced(own->second.incarnation);
+  if (!KVORUM_MUTANT(kKeepFenced) && fenced_replica() && deps_.leaderless.may_start_over()) {
+    on_fenced(fenced_replica());
   }
   deps_.leaderless.set_registered(std::move(registered));
   if (!is_registered()) {
@@ -177,6 +201,9 @@ void Fencing::start_over(Incarnation fenced) {
       LogLevel::kWarn,
       "this node's replica of the leaderless keyspaces was fenced because it was unreachable for "
       "too long: its data is dropped, and it starts again as a new replica");
+  if (deps_.leaderless.table().version < deps_.metadata.keyspaces().version) {
+    deps_.leaderless.configure(deps_.metadata.keyspaces(), deps_.clock.now());
+  }
   deps_.leaderless.start_over(fenced, deps_.clock.now());
   preceded_ = true;
   for (const auto& [node, peer] : deps_.membership.peers()) {

@@ -46,6 +46,8 @@ class Fencing {
   bool is_registered() const;
   // An earlier fence makes the compare-and-set fail: the data on disk may be the fenced replica's.
   void register_replica();
+  // Passes group 0's table to the replica. A fenced one keeps its partitions until it starts over.
+  void adopt_table();
   // Adopts the registrations and fences that group 0 has applied.
   void refresh();
   // The leader of group 0 counts only the silence that it observed during its own term.
@@ -57,6 +59,8 @@ class Fencing {
  private:
   void on_leader_heard();
   void begin_doubt();
+  // The replica that group 0 has fenced, if this node still has its data; 0: none.
+  Incarnation fenced_replica() const;
   void on_fenced(Incarnation fenced);
   void start_over(Incarnation fenced);
 

@@ -4,20 +4,23 @@
 #include "dynamo/core.h"
 #include "kv/machine/machine.h"
 #include "model/cluster/meta.h"
+#include "node/base/memory_archive.h"
 #include "node/control/members/member_plan.h"
 #include "node/tests/test_cluster.h"
 #include "raft/raft.h"
+#include "rdb/file_reader.h"
 
 namespace kvorum::node {
 namespace {
 
 struct NewMembersTest : testing::Test {
   explicit NewMembersTest(Duration fence_after = Options().fence_after)
-      : cluster(3, 1, [fence_after](Options& options) {
+      : cluster(3, 1, [this, fence_after](Options& options) {
           options.sync_interval = 20ms;
           options.sync_idle_interval = 200ms;
           options.hint_life = 200ms;
           options.fence_after = fence_after;
+          options.write_archive = archive ? &*archive : nullptr;
         }) {}
 
   KeyspaceTable table(std::uint32_t at) {
@@ -63,6 +66,7 @@ struct NewMembersTest : testing::Test {
   dynamo::Stats stats(std::uint32_t id) { return cluster.node(id).node->leaderless()->stats(); }
 
   static constexpr int kKeys = 100;
+  std::optional<MemoryArchive> archive;  // for the nodes that start after it is set
   TestCluster cluster;
 };
 
@@ -237,6 +241,34 @@ TEST_F(LostWriteTest, EndsItsSessionAlsoAfterAMoveAwayFromTheFencedNode) {
   cluster.start(3, false);
   cluster.run_for(5s);
   expect_only_one_ends(3);
+}
+
+TEST_F(LostWriteTest, IsSavedAlsoAfterAMoveAwayFromTheFencedNodeAndARestart) {
+  cluster.run_for(2s);
+  cluster.crash(3);
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.ask(1, "KV.STATUS").contains("fenced:yes"); }));
+  join(4, 1);
+  settle(1);
+  archive.emplace().is_full = true;
+  cluster.heal();
+  cluster.start(3, false);
+  cluster.run_for(5s);
+  ASSERT_EQ(table(3).version, table(1).version);
+  cluster.crash(3);
+  archive->is_full = false;
+  cluster.start(3, false);
+  ASSERT_TRUE(cluster.run_until([&] { return !archive->complete.empty(); }));
+  int saved = 0;
+  const auto count = [&saved](const rdb::Key& key) {
+    saved += key.value.bytes.contains("new") ? 1 : 0;
+    return Result<void>();
+  };
+  ASSERT_TRUE(rdb::check_file(archive->complete.begin()->second, {}, {.on_key = count}));
+  EXPECT_EQ(saved, kKeys);
+  cluster.run_for(5s);
+  EXPECT_LT(stats(3).rows, kKeys) << "it has adopted the new placement";
+  EXPECT_EQ(in_fast(3, {"KV.AT all GET k0"}).back(), "\"old\"");
 }
 
 TEST_F(MembersTest, DumpAndDigestAreLocalIfTheNodeHasAllPartitions) {
