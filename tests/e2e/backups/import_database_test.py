@@ -185,6 +185,19 @@ class Backups(DatabaseTest):
                          "NOPERM.*Nothing was written")
 
 
+class FencedWrites(DatabaseTest):
+    def test_a_saved_file_goes_into_an_empty_database(self):
+        # What a fenced replica writes in src/node/tests/leaderless/fence_test.cc.
+        file = self.write("unreplicated-main-0000000000000001.rdb",
+                          b"REDIS0010\xfe\0\xfa\x1a%kvorum-deleted:{k}removed\0"
+                          b"\0\x0c{k}only-here\x09its-value\xff" + bytes(8))
+        self.kvorum.ask("SET", "{k}removed", "later")
+        self.expect(0, "no differences", file, "--only-db=0", "--map-db=0=2", "--verify")
+        self.assertEqual(self.keys(2), ["{k}only-here"])
+        self.assertEqual(self.database(2).ask("GET", "{k}only-here"), "its-value")
+        self.assertEqual(self.keys(0), ["{k}removed"])
+
+
 class IncompleteBackups(DatabaseTest):
     def test_a_warning_counts_only_for_its_keyspace(self):
         for name in (2, "fast"):

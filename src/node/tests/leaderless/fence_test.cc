@@ -125,15 +125,15 @@ TEST(Fencing, AReplicaDropsItsDataOnlyAfterItHasSavedItsOwnWrites) {
   cluster.wait_leader();
   TestClient client(cluster, 1), alone(cluster, 3);
   ASSERT_EQ(client.ask("KV.AT all SET of-another-node v"), "OK");
-  ASSERT_EQ(client.ask("KV.AT all SET removed v"), "OK");
+  ASSERT_EQ(client.ask("KV.AT all SET {k}removed v"), "OK");
   const auto before = cluster.node(3).node->replica();
   cluster.isolate(3);
   for (const std::uint32_t other : {1U, 2U}) {
     cluster.node(3).node->peer_down(NodeId(other), cluster.now());
     cluster.node(other).node->peer_down(NodeId(3), cluster.now());
   }
-  ASSERT_EQ(alone.ask("SET only-here its-value"), "OK");
-  ASSERT_EQ(alone.ask("DEL removed"), "1");
+  ASSERT_EQ(alone.ask("SET {k}only-here its-value"), "OK");
+  ASSERT_EQ(alone.ask("DEL {k}removed"), "1");
   ASSERT_TRUE(cluster.run_until([&] {
     return has(status(cluster, 1), "fenced:yes") || has(status(cluster, 2), "fenced:yes");
   }));
@@ -145,11 +145,13 @@ TEST(Fencing, AReplicaDropsItsDataOnlyAfterItHasSavedItsOwnWrites) {
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).node->replica() != before; }, 20s));
   ASSERT_EQ(archive.complete.size(), 1U);
   const auto [name, file] = *archive.complete.begin();
-  EXPECT_THAT(file, HasSubstr("only-here\tits-value"));
-  EXPECT_THAT(file, HasSubstr("%kvorum-deleted:removed"));
-  EXPECT_THAT(file, Not(HasSubstr("of-another-node")));
+  // tests/e2e/backups/import_database_test.py imports the same bytes.
+  constexpr char kSaved[] =
+      "REDIS0010\xfe\0\xfa\x1a%kvorum-deleted:{k}removed\0"
+      "\0\x0c{k}only-here\x09its-value\xff\0\0\0\0\0\0\0\0";
+  EXPECT_EQ(file, Bytes(kSaved, sizeof(kSaved) - 1));
   ASSERT_TRUE(cluster.run_until([&] { return same_digests(cluster, 3); }, 60s));
-  EXPECT_EQ(client.ask("GET only-here"), "nil");
+  EXPECT_EQ(client.ask("GET {k}only-here"), "nil");
   EXPECT_THAT(status(cluster, 3), HasSubstr(name));
   archive.complete.clear();
   EXPECT_THAT(status(cluster, 3), Not(HasSubstr(name)));
