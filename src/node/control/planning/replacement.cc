@@ -235,8 +235,10 @@ Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace&
   const auto holders = keyspace.placement.holders(keyspace.ordinal(id));
   const auto survivors = nodes_except(group.wanted, failed);
   auto loads = replica_loads(table, keyspace.id, view);
+  const HostPreference hosts(list, group.wanted.size());
   const auto rank = [&](NodeId node) {
-    return std::tuple(!restores_home(keyspace, list, survivors, node), !has_node(holders, node),
+    return std::tuple(!restores_home(keyspace, list, survivors, node),
+                      hosts.is_crowded(survivors, node), !has_node(holders, node),
                       busy.contains(node), loads[node]);
   };
   return ReplacementSearch(group, list, view, failure_domains(list))

@@ -38,7 +38,8 @@ class ReplicaPlanner {
     for (const auto* keyspace : placed_in(table)) {
       drafts_.push_back(
           {*keyspace, keyspace->placement.replicas, avoided_nodes(*keyspace, table.members),
-           KVORUM_MUTANT(kNoHomeReplica) ? Nodes() : home_nodes(*keyspace, table.members)});
+           KVORUM_MUTANT(kNoHomeReplica) ? Nodes() : home_nodes(*keyspace, table.members),
+           HostPreference(table.members, keyspace->placement.wanted_n)});
       update_loads(drafts_.back(), std::plus());
     }
   }
@@ -73,6 +74,7 @@ class ReplicaPlanner {
     Placement::Sets sets;
     Nodes avoided;
     Nodes home;
+    HostPreference hosts;
 
     bool keeps_home(const Nodes& set, NodeId from, NodeId to) const {
       return has_node(home, to) || !lacks_home(nodes_except(set, {from}), home);
@@ -128,8 +130,8 @@ class ReplicaPlanner {
       }
     }
     for (const auto& avoided : {draft.avoided, away_, absent_, Nodes()}) {
-      if (auto sets =
-              spread_replicas(draft.sets, n, active_, avoided, domains_, loads_, draft.home)) {
+      if (auto sets = spread_replicas(draft.sets, n, active_, avoided, domains_, loads_, draft.home,
+                                      draft.hosts)) {
         draft.sets = std::move(*sets);
         break;
       }
@@ -168,7 +170,7 @@ class ReplicaPlanner {
         const auto weight = weight_of(id);
         if (weight + weight / 4 < gap && gain(weight) > gain(best_weight) &&
             may_replace(set, from, to) && draft.keeps_home(set, from, to) && !lacks_room(to, id) &&
-            !is_survivor(draft.keyspace, id, from)) {
+            !is_survivor(draft.keyspace, id, from) && draft.hosts.allows_move(set, from, to)) {
           best = &set;
           best_weight = weight;
         }

@@ -248,6 +248,25 @@ TEST_F(ReplicaPlanTest, TwoZonesBothGetAReplicaOfEachPartition) {
   EXPECT_THAT(leaderless.placement.others, in_both);
 }
 
+TEST_F(ReplicaPlanTest, TwoZonesKeepTheReplicasOfAPartitionOnDifferentHosts) {
+  add_nodes(8);
+  for (auto& member : table.members.members) {
+    member.zone = member.id <= NodeId(4) ? "east" : "west";
+    member.address.host = fmt::format("host{}", (member.id.value() - 1) / 2);
+  }
+  place(2, kGiB, 6);
+  settle();
+  for (const auto& keyspace : table.keyspaces) {
+    for (const auto& set : keyspace.placement.replicas) {
+      std::set<std::string> hosts;
+      for (const auto node : set) {
+        hosts.insert(table.members.find(node)->address.host);
+      }
+      EXPECT_EQ(hosts.size(), 3U) << join_nodes(set);
+    }
+  }
+}
+
 TEST_F(ReplicaPlanTest, BalancesUnequalSizes) {
   Prng random(1);
   add_nodes(6);

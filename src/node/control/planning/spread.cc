@@ -1,6 +1,7 @@
 #include "node/control/planning/spread.h"
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 
 #include "model/cluster/members.h"
@@ -29,13 +30,14 @@ class Spreader {
   }
 
   void set_home(const Nodes& home) { home_ = home; }
+  void set_hosts(const HostPreference& hosts) { hosts_ = hosts; }
 
   // Returns false if there are too few nodes.
   bool resize(Nodes& set) {
     const auto load_of = [this](NodeId node) { return rank(node); };
     const auto excess = [&](NodeId node) {
       return std::tuple(count_in_domain(domains_, set, node) > per_domain_,
-                        !is_last_at_home(set, node), rank(node));
+                        !is_last_at_home(set, node), hosts_.is_crowded(set, node), rank(node));
     };
     if (lacks_home(set, home_) && !lacks_home(open_, home_)) {
       auto free = home_;
@@ -55,6 +57,7 @@ class Spreader {
       }
       ++load_[set.emplace_back(std::ranges::min(free, {}, load_of))];
     }
+    leave_crowded_hosts(set);
     return true;
   }
 
@@ -87,12 +90,34 @@ class Spreader {
     return !has_node(set, node) && count_in_domain(domains_, set, node) < per_domain_;
   }
 
+  bool may_shift(const Nodes& set, NodeId from, NodeId to) const {
+    return has_node(set, from) && !has_node(set, to) &&
+           (has_node(home_, to) || !is_last_at_home(set, from)) &&
+           (count_in_domain(domains_, {from}, to) > 0 || fits(set, to)) &&
+           hosts_.allows_move(set, from, to);
+  }
+
+  // The nodes that were added last go first, because they have no data yet.
+  void leave_crowded_hosts(Nodes& set) {
+    for (auto& from : std::views::reverse(set)) {
+      if (!hosts_.is_crowded(set, from)) {
+        continue;
+      }
+      auto free = open_;
+      std::erase_if(free, [&](NodeId to) {
+        return !may_shift(set, from, to) || hosts_.is_crowded_after(set, from, to);
+      });
+      if (!free.empty()) {
+        --load_[from];
+        from = std::ranges::min(free, {}, [this](NodeId node) { return rank(node); });
+        ++load_[from];
+      }
+    }
+  }
+
   bool shift(NodeId from, NodeId to) {
-    const auto set = std::ranges::find_if(sets_, [&](const Nodes& one) {
-      return has_node(one, from) && !has_node(one, to) &&
-             (has_node(home_, to) || !is_last_at_home(one, from)) &&
-             (count_in_domain(domains_, {from}, to) > 0 || fits(one, to));
-    });
+    const auto set =
+        std::ranges::find_if(sets_, [&](const Nodes& one) { return may_shift(one, from, to); });
     if (set == sets_.end()) {
       return false;
     }
@@ -106,6 +131,7 @@ class Spreader {
   std::size_t n_;
   Nodes open_;
   Nodes home_;
+  HostPreference hosts_;
   const FailureDomains& domains_;
   NodeLoads other_loads_;
   std::size_t per_domain_;  // replicas of one partition, at most
@@ -123,14 +149,33 @@ std::size_t replicas_per_domain(const FailureDomains& domains, const std::vector
   return limit;
 }
 
-std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
-                                               const std::vector<NodeId>& nodes,
-                                               const std::vector<NodeId>& full,
-                                               const FailureDomains& domains,
-                                               const NodeLoads& other_loads,
-                                               const std::vector<NodeId>& home) {
+HostPreference::HostPreference(const MemberList& list, std::size_t n) {
+  if (replica_zones(list).empty() || !zones_of(list).empty()) {
+    return;
+  }
+  const auto active = list.in_state(MemberState::kActive);
+  for (const auto node : active) {
+    hosts_[node] = list.find(node)->address.host;
+  }
+  per_host_ = replicas_per_domain(hosts_, active, std::min(n, active.size()));
+}
+
+bool HostPreference::is_crowded(const std::vector<NodeId>& set, NodeId node) const {
+  return count_in_domain(hosts_, set, node) - (has_node(set, node) ? 1 : 0) >= per_host_;
+}
+
+bool HostPreference::is_crowded_after(std::vector<NodeId> set, NodeId from, NodeId to) const {
+  std::erase(set, from);
+  return is_crowded(set, to);
+}
+
+std::optional<Placement::Sets> spread_replicas(
+    Placement::Sets sets, std::size_t n, const std::vector<NodeId>& nodes,
+    const std::vector<NodeId>& full, const FailureDomains& domains, const NodeLoads& other_loads,
+    const std::vector<NodeId>& home, const HostPreference& hosts) {
   Spreader spreader(sets, n, nodes, full, domains, other_loads);
   spreader.set_home(home);
+  spreader.set_hosts(hosts);
   for (auto& set : sets) {
     if (!spreader.resize(set)) {
       return std::nullopt;
