@@ -60,6 +60,12 @@ bool serves_main(const NodeConfig& node) {
       .has_value();
 }
 
+// A new cluster serves requests before every founder has synced its first entry.
+bool has_bootstrapped(const NodeConfig& node) {
+  const auto ready = ask_node(node, {"KV.READY"});
+  return ready && status::decode_readiness(*ready).redundancy != status::Condition::kNotFormed;
+}
+
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   const auto ready = ask_node(node, {"KV.READY"});
   if (!ready || readiness == Readiness::kAnswers) {
@@ -77,7 +83,7 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   return ask_node(node, {"KV.STATUS"}).transform([&](const std::string& text) {
     const auto state = status::decode_status(text);
     return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
-           (state.node.role == "learner" || serves_main(node));
+           (state.node.role == "learner" || serves_main(node)) && has_bootstrapped(node);
   });
 }
 
