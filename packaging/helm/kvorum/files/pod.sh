@@ -75,7 +75,7 @@ ids_of() { echo "$members" | awk -v pods=" $* " 'index(pods, " " $1 " ") { print
 
 own_id() { ids_of "$own_ordinal"; }
 
-is_ready() { kvorum ready >/dev/null 2>&1; }
+accepts_writes() { kvorum ready --writes >/dev/null 2>&1; }
 
 reply_has_mark() { case $reply in *'"bootstrapped":"true"'*) ;; *) false ;; esac; }
 
@@ -388,7 +388,7 @@ keep_bootstrap_mark() {
     has_bootstrapped=true
     return
   fi
-  [ -n "$has_bootstrapped" ] || is_ready || return
+  [ -n "$has_bootstrapped" ] || accepts_writes || return
   has_bootstrapped=true
   api "$state" --request PATCH --header 'Content-Type: application/merge-patch+json' \
     --data '{"data": {"bootstrapped": "true"}}' && return
