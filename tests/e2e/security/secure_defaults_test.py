@@ -104,21 +104,23 @@ class ProtectedMode(DefaultsTest):
 
 class LoneBootstrap(DefaultsTest):
     def grow_and_lose_the_first_disk(self, cluster, password, setting='requirepass = "first"',
-                                     is_configured=False, is_rolled_back=False):
+                                     is_configured=False, is_rolled_back=False, founders=(1,)):
         def join(node, **environment):
             self.launch(node, "--join", f"127.0.0.1:{self.port(1)}", "--port", str(self.port(node)),
                         "--data", self.path(f"node{node}"), KVORUM_PASSWORD="first", **environment)
-        self.configure(ONE_NODE, setting + "\ndatabases = 1")
+        joiners = [node for node in (1, 2, 3) if node not in founders]
+        self.configure(ONE_NODE * len(founders), setting + "\ndatabases = 1")
         self.write("cluster.toml", self.read("cluster.toml").replace("a55", cluster))
-        self.start(1)
+        for node in founders:
+            self.start(node)
         wait_for(lambda: self.ask_as("first", 1, "SET", "k", "real"), "a write")
-        for node in (2, 3):
+        for node in joiners:
             join(node, **{"KVORUM_REQUIREPASS": "first"} if is_configured else {})
             wait_for(lambda node=node: self.ask_as("first", node, "GET", "k"), "the join")
         run("members", "-p", self.port(1), "wait", env={**os.environ, "KVORUM_PASSWORD": "first"})
         if is_configured:
-            self.stop(2)
-            join(2, KVORUM_REQUIREPASS=password)
+            self.stop(joiners[0])
+            join(joiners[0], KVORUM_REQUIREPASS=password)
         elif is_rolled_back:
             self.stop(1)
             self.start(1, KVORUM_REQUIREPASS=password)
@@ -128,12 +130,15 @@ class LoneBootstrap(DefaultsTest):
             wait_for(lambda node=node: len(self.ask_as(password, node, "KV.MEMBERS", "PASSWORDS"))
                      == 1, "the end of the previous password")
         self.stop(1, 2, 3)
-        shutil.rmtree(self.path("node1"))
-        self.start(1)
+        for node in founders:
+            shutil.rmtree(self.path(f"node{node}"))
+            self.start(node)
         wait_for(lambda: self.ask_as("first", 1, "SET", "k", "stray"), "the empty cluster")
-        join(2)
-        join(3)
-        self.expect_refusal(1, "has bootstrapped an empty cluster alone")
+        for node in joiners:
+            join(node)
+        company = "alone" if len(founders) == 1 else "with node"
+        for node in founders:
+            self.expect_refusal(node, f"has bootstrapped an empty cluster {company}")
         self.start(1)
         self.expect_refusal(1, "superseded")
 
@@ -153,6 +158,9 @@ class LoneBootstrap(DefaultsTest):
 
     def test_it_stops_if_another_node_has_changed_requirepass(self):
         self.grow_and_lose_the_first_disk("a55", "second", is_configured=True)
+
+    def test_several_founders_stop_if_another_node_has_changed_requirepass(self):
+        self.grow_and_lose_the_first_disk("a55", "second", is_configured=True, founders=(1, 2))
 
     def test_it_stops_if_its_requirepass_is_rolled_back(self):
         self.grow_and_lose_the_first_disk("a55", "second", is_rolled_back=True)
