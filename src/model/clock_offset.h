@@ -78,13 +78,15 @@ struct ClockOffset {
   }
 
   // Estimates log time after an outage, during which the clocks may have returned to an earlier
-  // offset, or to 0. The log had reached `stamp`.
+  // offset, or to 0. The log had reached `stamp`. An earlier offset only ever lowers the estimate:
+  // a higher one could expire keys whose deadlines no clock has reached.
   WallMs estimate_log_time(WallMs system_time, WallMs stamp) const {
-    auto nearest = nearer_to(stamp, to_log(system_time), system_time);
+    const auto current = to_log(system_time);
+    auto nearest = nearer_to(stamp, current, system_time);
     for (const auto earlier : earlier_ms) {
       nearest = nearer_to(stamp, nearest, ClockOffset{earlier}.to_log(system_time));
     }
-    return std::max(nearest, stamp);
+    return std::max(std::min(nearest, current), stamp);
   }
 
   // The system time in microseconds, except that it advances slowly instead of following a step

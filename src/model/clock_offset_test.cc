@@ -19,17 +19,23 @@ Bytes stored(const ClockOffset& offset) {
   return record;
 }
 
-TEST(ClockOffset, TheLastFourOffsetsAndZeroGiveEstimates) {
+TEST(ClockOffset, TheLastFourOffsetsGiveEstimates) {
   ClockOffset offset;
   for (const std::int64_t hours : {5, 4, 3, 2, 1}) {
     offset.apply({hours * kHourMs}, kStamp);
   }
-  for (const std::int64_t hours : {0, 1, 2, 3, 4}) {
+  for (const std::int64_t hours : {1, 2, 3, 4}) {
     EXPECT_EQ(offset.estimate_log_time(kStamp + (hours * kHourMs + 700), kStamp), kStamp + 700);
   }
   EXPECT_EQ(offset.estimate_log_time(kStamp + 5 * kHourMs, kStamp), kStamp + kHourMs);
   EXPECT_EQ(offset.estimate_log_time(kStamp + (kHourMs - 700), kStamp), kStamp);
   EXPECT_EQ(stored(offset).size(), 48U);
+}
+
+TEST(ClockOffset, ZeroAndEarlierOffsetsNeverRaiseTheEstimate) {
+  EXPECT_EQ(ClockOffset{-kHourMs}.estimate_log_time(kStamp + 700, kStamp), kStamp + 700);
+  // The clocks are two hours slow, so neither offset is right.
+  EXPECT_EQ(ClockOffset{3 * kHourMs}.estimate_log_time(kStamp + kHourMs, kStamp), kStamp);
 }
 
 TEST(ClockOffset, TimeAdvancesAtNineTenthsUntilTheClocksCatchUp) {
