@@ -89,6 +89,9 @@ struct ClockOffset {
     return std::max(std::min(nearest, current), stamp);
   }
 
+  // Whether estimate_log_time() can be too low although the clocks have not changed.
+  bool has_lower_estimate() const { return ms < 0 || ms < std::ranges::max(earlier_ms); }
+
   // The system time in microseconds, except that it advances slowly instead of following a step
   // back. It depends on no earlier call, so all nodes agree on it.
   std::int64_t rising_us(WallMs log_time) const {

@@ -414,6 +414,7 @@ void Partition::propose(Output& out, Now now) {
   }
   if (!evaluator_.is_evaluating()) {
     group_.propose_offset(deps_.version, now);
+    group_.refresh_stamp(now);
   }
   proposer_.drain(evaluator_, out, now);
   // The evaluator's own entries expire what is due, but its scripts wait for a backlog of fields.

@@ -15,6 +15,7 @@ namespace {
 constexpr FeatureVersion kOffsetHistorySince(ClockStep::kHistoryVersion);
 // Election time-outs that others may be without the leader that this node hears.
 constexpr int kUnledPatience = 3;
+constexpr std::int64_t kMaxStampAgeMs = 60'000;
 constexpr Duration kComplaintInterval = 10s;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
 
@@ -95,6 +96,14 @@ void RaftGroup::propose_offset(const VersionGate& version, Now now) {
                        version.allows(kOffsetHistorySince) ? ClockStep::kHistoryVersion : 0};
   if (core_->propose(EntryType::kEmpty, share(step.encode()), NodeId(), log_now(now))) {
     offset_index_ = core_->last_index();
+  }
+}
+
+void RaftGroup::refresh_stamp(Now now) {
+  if (core_->role() == raft::Role::kLeader && clock_.runs() &&
+      clock_.at(now.mono) - core_->last_stamp() >= kMaxStampAgeMs &&
+      state_.machine->clock_offset().has_lower_estimate()) {
+    core_->propose(EntryType::kEmpty, share({}), NodeId(), log_now(now));
   }
 }
 

@@ -41,6 +41,9 @@ class RaftGroup {
   void advance_clock(Now now);
   // Logs a new ClockOffset if the system clocks have stepped.
   void propose_offset(const VersionGate& version, Now now);
+  // After a step back, logs an empty entry for each idle minute. The estimate after an outage
+  // depends on the last stamp, and could otherwise lose all the idle time.
+  void refresh_stamp(Now now);
   // The latest that the leader's log clock can read now. A follower's copy lags behind it.
   WallMs latest_time(Instant now) const;
   // The longest round trip to a voter, without load.

@@ -96,6 +96,19 @@ TEST(Clocks, WhileAllAreDownTimeGoesOn) {
   }
 }
 
+TEST(Clocks, ARestartAfterAStepBackLosesNoIdleTime) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "SET k v EX 300"), "OK");
+  cluster.node(1).clock_ms = -200'000;
+  cluster.run_for(130s);
+  cluster.crash(1);
+  cluster.start(1);
+  cluster.wait_leader();
+  EXPECT_THAT(number(cluster.ask(1, "PTTL k")),
+              testing::AllOf(testing::Gt(160'000), testing::Lt(171'000)));
+}
+
 TEST(Clocks, ALoneNodesClockSteersAndDoesNotLead) {
   TestCluster cluster(1);
   cluster.wait_leader();
