@@ -47,6 +47,7 @@ class ClockSteps final : public Load {
     write_keys();
     constexpr std::array<std::int64_t, 4> kStepsMs = {5'000, -5'000, 3'600'000, -3'600'000};
     const auto step_ms = kStepsMs.at(random_.below(kStepsMs.size()));
+    has_near_offset_ = has_near_offset_ || step_ms == -5'000;
     for (const auto& [id, server] : cluster_.servers()) {
       server->clock().jump(step_ms);
     }
@@ -58,7 +59,8 @@ class ClockSteps final : public Load {
     }
     for (const auto* const keyspace : kKeyspaces) {
       const auto passed_ms = (cluster_.now() - began) / 1ms;
-      expect_ttl(keyspace, "relative", kTtlMs - passed_ms, restarts ? passed_ms : 0);
+      const auto max_late_ms = restarts && has_near_offset_ ? passed_ms : 0;
+      expect_ttl(keyspace, "relative", kTtlMs - passed_ms, max_late_ms);
       const auto wall = cluster_.servers().begin()->second->clock().now(cluster_.now()).wall;
       ask(keyspace, {"SET", "absolute", "v", "PXAT", fmt::to_string(wall.value() + kTtlMs)});
       expect_ttl(keyspace, "absolute", kTtlMs, 0);
@@ -190,6 +192,9 @@ class ClockSteps final : public Load {
           fmt::format("the {} TTL in {} is {} ms instead of {}", key, keyspace, ms, wanted_ms));
     }
   }
+
+  // After a short step back, a restart cannot distinguish an outage from a correction.
+  bool has_near_offset_ = false;
 };
 
 }  // namespace
