@@ -80,6 +80,15 @@ class Export(ClusterTest):
             subprocess.run(command, capture_output=True, check=True)
             self.assertTrue(file.read_bytes().startswith(b"REDIS"))
 
+    def test_an_export_during_an_import_is_incomplete(self):
+        export = ("export", os.path.join(self.cluster.dir, "x.rdb"), "-p", self.cluster.port(1))
+        wait_for(lambda: self.kvorum.ask("KV.KEYSPACE", "IMPORT", "main", "BEGIN"), "the mark")
+        done = run(*export, check=False)
+        self.assertIn("keyspace 'main' has an unfinished import", done.stderr)
+        self.assertEqual(done.returncode, 1)
+        self.kvorum.ask("KV.KEYSPACE", "IMPORT", "main", "END")
+        run(*export)
+
     def test_redis_cli_fails_whenever_an_export_is_incomplete(self):
         folder = pathlib.Path(self.cluster.dir)
         file, port = folder / "export.rdb", str(self.cluster.port(1))

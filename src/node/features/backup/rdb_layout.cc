@@ -155,6 +155,13 @@ Result<RdbLayout> RdbLayout::plan(const KeyspaceTable& keyspaces, const Database
   std::erase_if(layout.keyspaces_.keyspaces, [&layout](const Keyspace& keyspace) {
     return !layout.numbers_.contains(keyspace.name);
   });
+  for (const auto& keyspace : layout.keyspaces_.keyspaces) {
+    if (keyspace.importing) {
+      const auto text = fmt::format("keyspace '{}' has an unfinished import", keyspace.name);
+      put_rdb_warning(text + ", so it may lack keys, and its TTLs are thousands of years too long",
+                      layout.omissions_);
+    }
+  }
   for (const auto& [id, partition] : captured) {
     const auto* keyspace = layout.keyspace_of(id);
     if (keyspace != nullptr && partition.keys > 0) {
