@@ -1,11 +1,12 @@
 // In a cluster of three nodes at rest, sends contexts to other keys, and changes a prefix policy
-// between two levels that overlap themselves but not each other.
+// between two levels that overlap themselves but not each other. Then runs check_layouts().
 #include <fmt/format.h>
 
 #include <string>
 #include <utility>
 
 #include "model/levels/level.h"
+#include "sim/drills/layout_check.h"
 #include "sim/engine/load.h"
 
 namespace kvorum::sim {
@@ -27,6 +28,7 @@ class LeaderlessDrill final : public Load {
       caller_.insist({kNode}, {"KV.POLICY", "SET", kOwn, "a:", "w=3,r=1"});
       check_transition();
     }
+    check_layouts(caller_);
   }
 
  private:
