@@ -215,9 +215,11 @@ bool is_point_access(const Command& one) {
 bool may_need_memory(const Command& one) {
   const auto& spec = cmd::spec_of(one);
   const auto growth = spec.behavior.growth;
-  const bool only_adds = (growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs) &&
-                         !has_large_output(one, spec);
-  return walks_all_keys(one) || (spec.behavior.memory != cmd::Memory::kNone && !only_adds);
+  const bool only_changes_value =
+      growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs ||
+      (spec.behavior.memory == cmd::Memory::kValue && !cmd::is_call(one.op));
+  return walks_all_keys(one) || (spec.behavior.memory != cmd::Memory::kNone &&
+                                 (!only_changes_value || has_large_output(one, spec)));
 }
 
 std::size_t transaction_size(const Command& transaction, const Table* table,
