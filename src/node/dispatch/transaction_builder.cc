@@ -268,11 +268,13 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
 }
 
 Result<void> TransactionBuilder::add_conditions(const Keyspace* keyspace) {
+  if (keyspace == nullptr) {
+    return std::unexpected(keyspaces_.missing());
+  }
   const auto is_dropped = [this](const Watched& one) {
     return keyspaces_.is_dropped(one.partition) && !KVORUM_MUTANT(kDroppedWatch);
   };
-  if (keyspace != nullptr && !keyspace->leaderless() &&
-      std::ranges::any_of(executed_.watched, is_dropped)) {
+  if (!keyspace->leaderless() && std::ranges::any_of(executed_.watched, is_dropped)) {
     // The condition fails in the partition of the commands, wherever the watched keys are now.
     ByteView any_key = executed_.watched.front().key;
     each_key(queued_commands(executed_), [&any_key](ByteView key) { any_key = key; });
@@ -280,7 +282,7 @@ Result<void> TransactionBuilder::add_conditions(const Keyspace* keyspace) {
     return {};
   }
   for (const auto& [key, partition, version, watched_at] : executed_.watched) {
-    if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
+    if (keyspace->partition_of(slot_of(key)) != partition) {
       return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
     }
     put_condition(key, version, executed_.conditions);

@@ -34,7 +34,7 @@ TEST(TransactionSize, OnlyCommandsThatCanUseMuchDataCount) {
   EXPECT_FALSE(may_fail({"ZREMRANGEBYSCORE small 0 1", "ZADD small 2 b", "ZCARD small"}));
   EXPECT_FALSE(may_fail({"ZADD large 1 a", "ZREM large b", "ZSCORE large c"}));
   EXPECT_FALSE(may_fail({"ZADD large 1 a", "SET k v"}, TableAccess::kLocked));
-  EXPECT_FALSE(may_fail({"ZADD large 1 a", "EXPIRE large 60"}));
+  EXPECT_FALSE(may_fail({"ZADD large 1 a", "PERSIST large"}));
   EXPECT_TRUE(may_fail({"ZADD large 1 a", "ZPOPMIN small"}, TableAccess::kLocked));
   EXPECT_FALSE(may_fail({"ZADD small 2 b", "ZPOPMIN small"}, TableAccess::kLocked));
   EXPECT_TRUE(may_fail({"ZADD small 2 b", "ZRANDMEMBER small -9"}, TableAccess::kLocked));

@@ -65,6 +65,14 @@ TEST_F(KeyspaceLayout, ExecReturnsNilIfAWatchedPartitionWasDropped) {
   EXPECT_EQ(one.ask("DBSIZE"), "0");
 }
 
+TEST_F(KeyspaceLayout, ExecAfterWatchSaysThatItsKeyspaceWasDropped) {
+  auto one = in("db1");
+  ASSERT_EQ(one.ask("WATCH a"), "OK");
+  ASSERT_THAT(one.packet({"MULTI", "SET a 1"}), ElementsAre("OK", "QUEUED"));
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE DROP db1"), "OK");
+  EXPECT_THAT(one.ask("EXEC"), HasSubstr("NOKEYSPACE"));
+}
+
 TEST_F(KeyspaceLayout, ARetryWithKeysInSeveralPartitionsFindsItsStoredReply) {
   auto one = in("main");
   ASSERT_EQ(one.ask("KV.ONCE OPEN 7"), "7");
