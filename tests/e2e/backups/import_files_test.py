@@ -78,6 +78,7 @@ class AppendOnlyFiles(ImportTest):
     def test_an_interrupted_import_leaves_the_real_ttls(self):
         future = 1 << 42
         key = b"\xfc" + future.to_bytes(8, "little") + b"\0\1k\1v"
+        self.kvorum.ask("CLIENT", "IMPORT-SOURCE", "ON")
         for content in (aof(f"SET k v PXAT {future}") + aof("INCR n") * 400_000,
                         rdb_file(key + b"".join(b"\0\7%07d\1v" % i for i in range(400_000)))
                         + aof("INCR n")):

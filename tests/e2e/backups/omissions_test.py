@@ -67,7 +67,7 @@ WITH_ALL_NODES = [
     ("a library", "", "import library.rdb", 1, "not imported: the library"),
     ("a user", "", "import empty.rdb --acl-file users.acl", 1, "not imported: the user ann"),
     ("the end of a log", "", "import cut.aof", 1, "an incomplete command"),
-    ("no TTL of a log", "", "import ttl.aof", 0, "If it is killed, run it again with --replace"),
+    ("no TTL of a log", "", "import ttl.aof", 0, "If it is killed, run kvorum import --finish"),
 
     ("everything", "BACKUP", "restore BACKUP -h 127.0.0.1 --only-db 0", 2,
      "kvorum import FILE --only-db"),
