@@ -215,7 +215,7 @@ TEST_F(PrefixTransitions, UseTheLargerCountsUntilTheyEnd) {
   TestClient client(cluster, 1);
   EXPECT_EQ(level_and_source(client, "SET a:1 v"), "w=2,r=3 prefix");
   EXPECT_EQ(level_and_source(client, "KV.AT w=2,r=2 GET a:1"), "w=2,r=2 request");
-  EXPECT_EQ(level_and_source(client, "SET a:own:1 v"), "w=1,r=1 prefix");
+  EXPECT_EQ(level_and_source(client, "SET a:own:1 v"), "one prefix");
   cluster.start(3);
   EXPECT_TRUE(cluster.run_until(
       [&] { return !cluster.ask(1, "KV.KEYSPACE DESCRIBE fast").contains("transition"); }, 30s));

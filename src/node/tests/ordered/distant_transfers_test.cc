@@ -137,7 +137,7 @@ TEST_F(DistantTransfers, LeaderlessPagesHaveEachKeyOnceAndWaitOnceForASilentRepl
   EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys); }), 20);
   intercept(BackupMessage::Type::kReadPage,
             [silent = NodeId(leader(1))](const Query& query) { return query.to == silent; });
-  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 1); }),
+  EXPECT_LE(round_trips([&] { expect_backup_of(kValues + kPagedKeys, 2); }),  // `fast` too
             20 + BackupSource::kMaxReadAttempts * kTimeout / kRoundTrip);
 }
 
