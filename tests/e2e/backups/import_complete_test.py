@@ -173,7 +173,7 @@ class Files(CompleteTest):
         self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"), [FUTURE, -2])
         self.assertEqual(self.kvorum.ask("LRANGE", "l", 0, -1), ["a", "b", "c"])
         self.assertEqual(self.kvorum.ask("EXISTS", "expired"), 0)
-        for damaged in (payload(b"\0\1v")[:-1] + b"\1", payload(b"\0\2v"), payload(b"\0\1v", 99)):
+        for damaged in (payload(b"\0\1v")[:-1] + b"\1", payload(b"\0\2v"), payload(b"c\1v", 99)):
             self.file.write_bytes(encode("RESTORE", "bad", 0, damaged))
             self.expect(1, "command RESTORE bad: ERR", self.file, "--replace")
 
@@ -456,7 +456,7 @@ class Manual(unittest.TestCase):
         lines += re.findall(r"`(kvorum \w+ [^`]+)`", page)
         self.assertGreaterEqual(len(lines), 10)
         for line in lines:
-            if "kvorum import" in line:
+            if "kvorum import" in line and "--finish" not in line:
                 cluster.ask(1, "FLUSHALL")
             command = re.sub("|".join(names), lambda found: names[found[0]], line)
             with self.subTest(line), subprocess.Popen(
