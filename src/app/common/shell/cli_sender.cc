@@ -57,6 +57,14 @@ bool has_unknown_outcome(const Result<wire::Reply>& reply) {
                : reply.error().code == ErrorCode::kUnknown;
 }
 
+// The refusal is logged, so KV.RECEIPT returns it in front of a receipt.
+bool crosses_partitions(std::span<const ByteView> args, const wire::Reply& reply) {
+  const node::Invocation call(args);
+  const bool has_receipt = call.wrappers() && call.wrappers()->receipt && !reply.elements.empty();
+  return client::has_error_code(has_receipt ? reply.elements.front() : reply,
+                                ErrorCode::kCrossSlot);
+}
+
 bool is_divisible_write(std::span<const ByteView> args) {
   const auto* spec = cmd::find_command(node::unwrapped(args)[0]);
   return spec != nullptr && spec->has(cmd::kWrite) && spec->partitioning.key_stride != 0;
@@ -246,7 +254,7 @@ Result<wire::Reply> CliSender::send_numbered(std::span<const ByteView> args) {
   }
   // After WATCH, or a command that was not queued, the transaction cannot be sent again.
   const bool may_divide = transaction_.empty() ? is_divisible_write(args) : !client_.stays();
-  if (may_divide && reply && client::has_error_code(*reply, ErrorCode::kCrossSlot)) {
+  if (may_divide && reply && crosses_partitions(args, *reply)) {
     return resend_without_id(args);
   }
   return reply;
