@@ -86,7 +86,13 @@ void Evaluator::follow_term() {
     dequeue(queue_.size());
     series_.reset();
     abandon_batch();
+    interruptions_ = 0;
   }
+}
+
+void Evaluator::interrupt() {
+  interruptions_ += is_evaluating() ? 1 : 0;
+  abandon_batch();
 }
 
 void Evaluator::abandon_batch() {
@@ -201,6 +207,7 @@ void Evaluator::propose_results(Output& out, Now now) {
     ++done;
   }
   backlog_since_ = now.mono;
+  interruptions_ = 0;
   dequeue(done);
 }
 
@@ -250,6 +257,7 @@ void Evaluator::continue_series(Now now) {
     retry_.set(now.mono + runtime_.options().heartbeat);
   } else if (status != SeriesWriter::Status::kWaiting) {
     series_.reset();
+    interruptions_ = status == SeriesWriter::Status::kDone ? 0 : interruptions_;
     dequeue(status == SeriesWriter::Status::kDone && series_completes_run_ ? 1 : 0);
   }
 }

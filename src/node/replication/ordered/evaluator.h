@@ -35,8 +35,11 @@ class Evaluator {
   bool submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now);
   // An entry proposed now would void the evaluation or the series in progress.
   bool is_evaluating() const { return batch_.has_value() || series_.has_value(); }
-  // Ends the evaluation in progress early, after such an entry. Its commands stay in the queue.
-  void abandon_batch();
+  // Whether such an entry may be proposed anyway. The same work is interrupted only a few times,
+  // or it might never finish.
+  bool may_interrupt() const { return interruptions_ < kMaxInterruptions; }
+  // Ends the work in progress early, after such an entry. Its commands stay in the queue.
+  void interrupt();
   bool has_queue() const { return !queue_.empty(); }
   // Whether the first run has a script that was denied memory, and waits for its turn.
   bool waits_for_memory() const { return memory_.waits(); }
@@ -49,6 +52,8 @@ class Evaluator {
   void drain(bool quarantined, Output& out, Now now);
 
  private:
+  static constexpr int kMaxInterruptions = 2;
+
   struct Queued {
     SharedBytes run;
     NodeId from;
@@ -59,6 +64,7 @@ class Evaluator {
 
   // Drops the queue and the evaluation of a term that has ended; the senders resend.
   void follow_term();
+  void abandon_batch();
   bool has_room(NodeId from) const;
   void release(const Queued& queued);
   // Whether only memory could be missing.
@@ -91,6 +97,7 @@ class Evaluator {
   std::size_t needed_bytes_ = 0;  // to reserve for the next evaluation
   Timer retry_;                   // after Raft has refused an entry
   bool expiry_proposed_ = false;  // for the next batch
+  int interruptions_ = 0;         // since the last result was proposed whole
 
   std::optional<kv::EvaluationBatch> batch_;  // of the first runs in the queue
   Term batch_term_;

@@ -443,13 +443,14 @@ void Partition::propose(Output& out, Now now) {
 // All partitions must commit their markers within one pause, which long scripts may never allow.
 // So the marker of a backup that has failed repeatedly does not wait for the evaluation.
 void Partition::propose_marker(Now now) {
-  if (evaluator_.is_evaluating() && marker_->pause < BackupMarker::kUrgentPause) {
+  if (evaluator_.is_evaluating() &&
+      (marker_->pause < BackupMarker::kUrgentPause || !evaluator_.may_interrupt())) {
     return;
   }
   const auto marker = *std::exchange(marker_, std::nullopt);
   if (group_.raft().propose(EntryType::kEmpty, share(marker.encode()), NodeId(),
                             group_.log_now(now))) {
-    evaluator_.abandon_batch();
+    evaluator_.interrupt();
   }
 }
 

@@ -186,6 +186,19 @@ TEST_F(LongestScripts, ABackupSucceedsAndInterruptedScriptsRunAgain) {
   EXPECT_TRUE(run_until([&, before = finished_] { return finished_ >= before + 2; }));
 }
 
+TEST_F(LongestScripts, BackupsInQuickSuccessionLetAScriptFinish) {
+  start_clients(leader_);
+  for (int backups = 0; backups < 5 && finished_ == 0; ++backups) {
+    const auto conn = cluster_.connect(follower_);
+    cluster_.send(follower_, conn, words("KV.BACKUP START"));
+    const auto& replies = cluster_.replies(follower_, conn);
+    ASSERT_TRUE(run_until([&] { return !replies.empty(); }));
+    EXPECT_THAT(replies[0].substr(0, 100), testing::StartsWith("\""));
+    cluster_.node(follower_).node->disconnect(conn);
+  }
+  EXPECT_GT(finished_, 0);
+}
+
 TEST_F(LongestScripts, ABackupSucceedsOnANodeThatRunsReadOnlyScripts) {
   start_clients(follower_, "0", "EVAL_RO");
   EXPECT_THAT(ask(follower_, "KV.BACKUP START").substr(0, 100), testing::StartsWith("\""));
