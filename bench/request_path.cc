@@ -73,6 +73,7 @@ class RespConnections final : public Connections {
   ReplyWriter& reply(ConnId conn) override { return client(conn).front.writer(); }
   void set_protocol(ConnId conn, int version) override { client(conn).front.set_protocol(version); }
   void close_after_replies(ConnId) override { CHECK(false, "a node closed a connection"); }
+  bool has_more_input(ConnId conn) override { return client(conn).front.has_more_input(); }
   bool has_room(ConnId) override { return true; }
   void pause(bool on) override { CHECK(!on, "a node paused its clients"); }
 

@@ -47,6 +47,8 @@ class Front {
   virtual std::span<const ByteView> args() const = 0;
   // Whether the next request is a further read of the same client request.
   virtual bool continues_read() const { return false; }
+  // After kRequest: whether more input follows, which will not wait for the reply.
+  virtual bool has_more_input() const { return false; }
   // Of the last kRefused or kFatal.
   virtual const Error& error() const = 0;
 

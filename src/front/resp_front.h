@@ -30,6 +30,7 @@ class RespFront final : public Front {
     return Status::kFatal;
   }
   std::span<const ByteView> args() const override { return parser_.args(); }
+  bool has_more_input() const override { return parser_.buffered() > 0; }
   const Error& error() const override { return parser_.error(); }
   ReplyWriter& writer() override { return writer_; }
   std::uint64_t replies() const override { return writer_.replies(); }

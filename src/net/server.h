@@ -126,6 +126,7 @@ class Server final : public node::Connections {
   void on_session_outdated(node::ConnId conn) override;
   std::size_t unread(node::ConnId conn) override;
   void pause(bool on) override;
+  bool has_more_input(node::ConnId conn) override;
   bool has_room(node::ConnId conn) override;
   node::AccountPtr open_account(node::ConnId conn) override;
   bool has_memory(node::ConnId conn, std::size_t bytes) override;

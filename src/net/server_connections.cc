@@ -118,6 +118,11 @@ void Server::pause(bool on) { impl_->pause(on); }
 node::ClientFigures Server::figures() const { return impl_->figures(); }
 std::optional<WallMs> Server::certificate_expiry() const { return impl_->tls().expiry(); }
 
+bool Server::has_more_input(node::ConnId conn) {
+  const auto* const session = impl_->clients(conn).find(conn);
+  return session != nullptr && session->has_more_input();
+}
+
 bool Server::has_room(node::ConnId conn) {
   auto* const session = impl_->clients(conn).find(conn);
   return session == nullptr || session->has_room();

@@ -45,6 +45,9 @@ void TestNode::request(node::ConnId conn, std::span<const ByteView> args, Now) {
   if (args[0] == "PING" && waiting_.empty()) {
     return connections_.reply(conn).status("PONG");
   }
+  if (args[0] == "MORE" && waiting_.empty()) {
+    return connections_.reply(conn).status(connections_.has_more_input(conn) ? "1" : "0");
+  }
   held_ = args[0] == "RELEASE" ? false : held_;
   Waiting waiting{conn, {}, {}, false};
   for (const auto arg : args) {

@@ -47,6 +47,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   // Ends the connection if its client takes longer than the front's patience.
   void check_patience(Instant now);
 
+  bool has_more_input() const { return !closed_ && front_->has_more_input(); }
   // Where the node's next reply goes; null once nothing more may be sent.
   ReplyWriter* writer();
   // Whether the client reads its replies, so that more may be written; else the node is told when.

@@ -36,6 +36,16 @@ TEST_P(Client, PipelinedRequestsAreAnsweredInOrder) {
   EXPECT_EQ(client.receive().text, "");
 }
 
+TEST_P(Client, TheNodeKnowsWhetherMoreInputFollowsARequest) {
+  TestServer server(server_options());
+  server.start();
+  TestClient client(server.client_port());
+  client.send(command({"MORE"}) + "MORE\r\n" + command({"MORE"}));
+  for (const auto* const expected : {"1", "1", "0"}) {
+    EXPECT_EQ(client.receive().text, expected);
+  }
+}
+
 TEST(EventLoop, AReplyCausesNoFurtherIteration) {
   TestServer server(test_options());
   server.start();

@@ -25,7 +25,7 @@ struct RouteFacts {
   bool is_placed = false;
   bool has_partition_scope = false;
   bool has_replica = false;   // this node can serve all of the extent
-  bool is_pipelined = false;  // behind requests that may be for other partitions
+  bool is_pipelined = false;  // with requests that may be for other partitions
   bool on_cluster_port = false;
   // The rest matters only there.
   bool has_keys = false;

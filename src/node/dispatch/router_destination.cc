@@ -31,8 +31,12 @@ RouteFacts Router::facts_of(const Session& session, const Keyspace& keyspace,
     }
   } else {
     facts.has_replica = has_replica(keyspace, id);
+    // A write outside a lane would make the rest of its pipeline wait for its commit. A first read
+    // stays outside, because the reads behind it then overlap without lanes.
     facts.is_pipelined =
-        keyspace.partitions > 1 && !session.queue.empty() && !session.pubsub.tracking.on;
+        keyspace.partition_scope && keyspace.partitions > 1 && !session.pubsub.tracking.on &&
+        (!session.queue.empty() ||
+         (is_write(command.op) && deps_.forwarded.sessions.has_more_input(session)));
   }
   return facts;
 }

@@ -189,6 +189,7 @@ class Server final : private node::Connections {
   void set_protocol(ConnId conn, int version) override;
   void close_after_replies(ConnId conn) override;
   void pause(bool on) override { hold_clients_ = on; }
+  bool has_more_input(ConnId conn) override;
   bool has_room(ConnId conn) override;
   node::AccountPtr open_account(ConnId conn) override;
 

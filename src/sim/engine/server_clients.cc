@@ -44,6 +44,11 @@ void Server::close_after_replies(ConnId conn) {
   touched_.push_back(conn);
 }
 
+bool Server::has_more_input(ConnId conn) {
+  const auto found = conns_.find(conn);
+  return found != conns_.end() && found->second->parser.buffered() > 0;
+}
+
 // Clients without an account read their replies at once.
 bool Server::has_room(ConnId conn) {
   const auto found = conns_.find(conn);

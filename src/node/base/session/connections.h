@@ -63,6 +63,8 @@ class Connections {
   virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
   // A protocol that names its user and keyspace in every request has to look them up again.
   virtual void on_session_outdated(ConnId) {}
+  // During Node::request(): whether bytes of a further request have arrived with this one.
+  virtual bool has_more_input(ConnId) { return false; }
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()
   // tells when.
   virtual bool has_room(ConnId conn) = 0;

@@ -63,6 +63,10 @@ class Sessions {
   ReplyWriter& reply(const Session& session) const {
     return session.has_filters ? filtered_reply(session) : connections_.reply(session.id);
   }
+  // Whether the client has pipelined more behind the request that is being dispatched.
+  bool has_more_input(const Session& session) const {
+    return session.lane == nullptr && connections_.has_more_input(session.id);
+  }
   // Whether the client has read enough for the next reply to be written.
   bool has_room(Session& session);
   // Whether a reply of this size fits into client memory. If not, the session is woken when it

@@ -21,12 +21,14 @@ class TextConnections final : public Connections, private ReplyWriter {
   void cut(ConnId conn) override { closed.insert(conn); }
   std::size_t unread(ConnId) override { return unread_bytes; }
   void pause(bool on) override { paused = on; }
+  bool has_more_input(ConnId conn) override { return pipelining.contains(conn); }
   bool has_room(ConnId conn) override { return !full.contains(conn); }
   ClientSocket socket(ConnId) override { return {local_address}; }
   ClientFigures figures() const override { return counted; }
 
   ClientFigures counted;
   std::map<ConnId, std::vector<std::string>> replies;
+  std::set<ConnId> pipelining;  // more input follows each of their requests
   std::set<ConnId> closed;
   std::set<ConnId> full;  // their clients do not read
   std::size_t told = 0;   // replies, and elements of arrays

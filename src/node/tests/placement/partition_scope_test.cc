@@ -132,6 +132,55 @@ TEST_F(UnplacedScopeTest, ThePartitionsOfAPipelineOverlap) {
   EXPECT_LE((cluster->now().mono - began) / kRoundTrip, 4);
 }
 
+// The parameter says whether the keyspace is placed. Node 1 leads its partitions.
+class PipelineStartTest : public UnplacedScopeTest, public testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override {
+    UnplacedScopeTest::SetUp();
+    if (GetParam()) {
+      place();
+    }
+    ASSERT_EQ(cluster->ask(1, "KV.LEAD"), "OK");
+    cluster->run_for(1s);
+  }
+  // The entries that each partition has for these commands, while nothing can be committed.
+  std::vector<std::uint64_t> proposed_entries(const std::vector<std::string>& lines) {
+    TestClient client(*cluster, 1, "main");
+    const auto expected = client.count() + lines.size();
+    for (const auto id : nodes) {
+      cluster->node(id).disk_held = true;
+    }
+    auto& pipelining = cluster->node(1).connections->pipelining;
+    pipelining.insert(client.conn());
+    std::ranges::for_each(lines, [&client](const std::string& line) { client.send(line); });
+    pipelining.clear();
+    cluster->run_for(20ms);
+    std::vector<std::uint64_t> entries;
+    for (std::uint32_t id = 1; id <= kPartitions; ++id) {
+      entries.push_back(group(1, id)->last_index() - group(1, id)->commit());
+    }
+    for (const auto id : nodes) {
+      cluster->node(id).disk_held = false;
+    }
+    EXPECT_TRUE(cluster->run_until([&] { return client.count() == expected; }));
+    EXPECT_EQ(client.last(), "2");
+    return entries;
+  }
+
+  const std::vector<std::string> lines_ = {"INCR b", "INCR c", "INCR d", "INCR a", "INCR b"};
+};
+INSTANTIATE_TEST_SUITE_P(Placed, PipelineStartTest, testing::Bool());
+
+TEST_P(PipelineStartTest, NoWriteWaitsForTheCommitOfTheFirst) {
+  EXPECT_THAT(proposed_entries(lines_), ElementsAre(1U, 1U, 1U, 1U));
+}
+
+TEST_P(PipelineStartTest, TheDefaultScopeKeepsTheOrderAcrossPartitions) {
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE ALTER main scope=keyspace"), "OK");
+  cluster->run_for(1s);
+  EXPECT_THAT(proposed_entries(lines_), ElementsAre(1U, 0U, 0U, 0U));
+}
+
 }  // namespace
 
 }  // namespace kvorum::node::partition_scope_test
