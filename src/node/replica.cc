@@ -243,6 +243,9 @@ void Replica::drain(Output& out, Now now) {
   cluster_.membership.drain(out);
   auth_.peers.drain(out);
   admission_.permits.drain();
+  if (ordered_.final_commits.is_due() && has_handed_over()) {
+    ordered_.final_commits.store();
+  }
   // Sleep.
   if (!pace_sample_.is_pending() && runtime_.pacer().needs_samples(now.mono)) {
     pace_sample_.set(now.mono + Pacer::kSampleInterval);
@@ -282,11 +285,14 @@ void Replica::begin_shutdown(Now now) {
     forwarding_.hosted.begin_shutdown();
     dispatch_.replica_waits.begin_shutdown();
     pubsub_.begin_shutdown();
+    ordered_.final_commits.begin_shutdown();
     ordered_.leadership.transfer_all();
   });
 }
 
-bool Replica::idle() const {
+bool Replica::idle() const { return has_handed_over() && ordered_.final_commits.is_done(); }
+
+bool Replica::has_handed_over() const {
   return shutdown_delay() == 0s && !ordered_.leadership.leads_others() &&
          leaderless_.replica.stopped() && sessions_.idle() && blocking_.waiters.empty() &&
          forwarding_.hosted.empty() && pubsub_.is_handed_over();

@@ -118,6 +118,8 @@ class Replica final : public Node {
   void sweep();
   void monitor();
   void share_disk_state();
+  // During a shutdown: whether it leads no other node, and owes no reply.
+  bool has_handed_over() const;
   // Collects what the modules store of their own state.
   void persist(store::Batch& batch);
   // Drains both cores and resumes the sessions. Returns whether that made more work.

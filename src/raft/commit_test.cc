@@ -64,6 +64,103 @@ TEST_F(CommitNotice, EndsASecondAfterTheLastLocalRead) {
   EXPECT_EQ(heartbeats, 0);
 }
 
+class StoredCommit : public testing::Test {
+ protected:
+  static constexpr Duration kDelay = 100ms;
+
+  StoredCommit() {
+    cluster.elect(1);
+    cluster.run_for(1s);
+    cluster.on_drain = [this](const test::Node& node) {
+      if (node.id == NodeId(1) && node.last.hard_state) {
+        ++(node.last.append.empty() ? alone : with_entries);
+        EXPECT_EQ(node.last.must_sync, !node.last.append.empty());
+      }
+    };
+  }
+
+  void write() {
+    ASSERT_TRUE(cluster.propose(1, "x"));
+    cluster.settle();
+  }
+  Index on_disk(unsigned id) { return cluster.node(id).disk.hard.commit; }
+
+  test::Cluster cluster{test::ClusterSetup{.options = {.self = {}, .commit_store_delay = kDelay}}};
+  int alone = 0;  // hard states of the leader
+  int with_entries = 0;
+};
+
+TEST_F(StoredCommit, JoinsFewOfManyWritesAndNeverLagsMoreThanTheDelay) {
+  constexpr int kWrites = 1000;  // one in each millisecond
+  for (int i = 0; i < kWrites; ++i) {
+    write();
+    cluster.run_for(1ms);
+    ASSERT_LE(cluster.raft(1).commit() - on_disk(1), 100U);
+  }
+  EXPECT_LE(with_entries, 20);
+  EXPECT_EQ(alone, 0);
+}
+
+TEST_F(StoredCommit, IsWrittenOnceIfNoEntryFollows) {
+  write();
+  EXPECT_LT(on_disk(1), cluster.raft(1).commit());
+  cluster.run_for(kDelay);
+  EXPECT_EQ(on_disk(1), cluster.raft(1).last_index());
+  cluster.run_for(1s);
+  EXPECT_EQ(on_disk(2), cluster.raft(1).last_index());
+  EXPECT_EQ(alone, 1);
+  EXPECT_EQ(with_entries, 0);
+}
+
+TEST_F(StoredCommit, JoinsANewTerm) {
+  write();
+  cluster.on_drain = nullptr;
+  const auto commit = cluster.raft(1).commit();
+  const auto term = cluster.raft(1).term().value() + 1;
+  cluster.deliver(test::message(MessageType::kHeartbeat, 2, 1, term));
+  EXPECT_EQ(cluster.node(1).last.hard_state, (HardState{Term(term), NodeId(), commit}));
+}
+
+TEST_F(StoredCommit, JoinsEachConfiguration) {
+  for (const auto& config : {test::config_of({1, 2}, {3}), test::config_of({1, 2, 3})}) {
+    write();
+    const auto commit = cluster.raft(1).commit();
+    ASSERT_TRUE(cluster.propose_config(1, config));
+    cluster.settle();
+    EXPECT_EQ(on_disk(1), commit);
+    EXPECT_EQ(on_disk(2), commit);
+  }
+}
+
+TEST_F(StoredCommit, IsWrittenOnRequest) {
+  write();
+  auto& leader = cluster.raft(1);
+  leader.store_commit();
+  cluster.drain(1);
+  EXPECT_LT(leader.stored_commit(), leader.commit());
+  cluster.finish_writes(1);
+  EXPECT_EQ(leader.stored_commit(), leader.commit());
+  leader.store_commit();
+  cluster.run_for(1s);
+  EXPECT_EQ(alone, 1);
+}
+
+TEST_F(StoredCommit, ACrashBeforeItLosesNoEntry) {
+  write();
+  write();
+  cluster.on_drain = nullptr;
+  const auto commit = cluster.raft(1).commit();
+  for (const unsigned id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.restart(id);
+    EXPECT_EQ(cluster.raft(id).commit(), commit - 2);
+  }
+  cluster.run_for(3s);
+  for (const unsigned id : {1U, 2U, 3U}) {
+    EXPECT_GT(cluster.node(id).machine.applied, commit);
+  }
+}
+
 TEST(LogWindow, ALeaderKeepsLongEntriesOnlyWhileAFollowerLacksThem) {
   constexpr std::size_t kEntryBytes = std::size_t{3} << 20;
   test::Cluster cluster(test::ClusterSetup{});

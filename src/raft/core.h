@@ -37,6 +37,7 @@ class Raft::Core {
   void step(const Message& message, Now now);
   void step(const Persisted& persisted, Now now);
   void tick(Now now);
+  void store_commit();
   void drain(Output& out, Now now);
   // append.cc
   void step(Loaded loaded, Now now);
@@ -75,6 +76,7 @@ class Raft::Core {
   Term term() const { return term_; }
   NodeId leader() const { return leader_; }
   const Log& log() const { return log_; }
+  Index stored_commit() const { return stored_commit_; }
   WallMs last_stamp() const { return last_stamp_; }
   const Config& config() const { return configs_.back().second; }
   Index config_index() const { return configs_.back().first; }
@@ -90,6 +92,7 @@ class Raft::Core {
     Index last;  // of the log, as far as it was not truncated since
     Term term;
     NodeId vote;
+    Index commit;
   };
   struct Transfer {
     NodeId target;
@@ -117,6 +120,7 @@ class Raft::Core {
   void send(Message message) { send_now_.push_back(std::move(message)); }
   void send_persisted(Message message) { send_persisted_.push_back(std::move(message)); }
   void trim_log();
+  bool is_commit_due(bool writes);
   void drain_persist(Output& out);
   void drain_apply(Output& out);
   Instant wake_at() const;
@@ -262,6 +266,8 @@ class Raft::Core {
 
   // What the disk was given, and what it has.
   HardState given_;  // newest one in a drained Output
+  Instant store_commit_at_ = Instant::max();  // set only while given_ lacks the commit index
+  Index stored_commit_ = given_.commit;
   std::deque<Ticket> tickets_;
   std::uint64_t last_ticket_ = 0;
   Term voted_in_;  // our vote for ourselves in this term is on disk

@@ -77,6 +77,7 @@ void Raft::inherit(const Tombstone& promises, Now now) { core_->inherit(promises
 void Raft::take_over(const Config& config, Term term, Now now) {
   core_->take_over(config, term, now);
 }
+void Raft::store_commit() { core_->store_commit(); }
 void Raft::drain(Output& out, Now now) { core_->drain(out, now); }
 std::size_t Raft::trim_window(std::size_t max_bytes) { return core_->trim_window(max_bytes); }
 void Raft::set_tracing(bool on) { core_->set_tracing(on); }
@@ -84,6 +85,7 @@ Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->term(); }
 NodeId Raft::leader() const { return core_->leader(); }
 Index Raft::commit() const { return core_->log().commit(); }
+Index Raft::stored_commit() const { return core_->stored_commit(); }
 Index Raft::first_index() const { return core_->log().disk_first(); }
 Index Raft::last_index() const { return core_->log().last(); }
 Index Raft::persisted() const { return core_->log().persisted(); }
@@ -289,6 +291,7 @@ void Raft::Core::step(const Persisted& persisted, Now now) {
     return;  // known already
   }
   log_.persisted_to(done.last);
+  stored_commit_ = done.commit;
   if (install_ && install_->ticket != 0 && install_->ticket <= done.number) {
     trace("installed the snapshot at {}", install_->meta.index.value());
     log_.applied_to(install_->meta.index);
@@ -395,17 +398,40 @@ void Raft::Core::trim_log() {
   }
 }
 
-// One batch for the disk. A commit index alone never asks for one: it rides along.
+void Raft::Core::store_commit() {
+  if (log_.commit() != given_.commit) {
+    store_commit_at_ = now_.mono;
+  }
+}
+
+// For a commit index that the disk was not given. `writes`: there is a batch in any case.
+bool Raft::Core::is_commit_due(bool writes) {
+  const auto step = options_.commit_store_delay / 2;
+  if (step == Duration()) {
+    return writes || now_.mono >= store_commit_at_;
+  }
+  if (store_commit_at_ == Instant::max()) {
+    // At a multiple of the step, so that the groups of a node share one write.
+    store_commit_at_ = next_heartbeat(now_.mono + step, step);
+  }
+  // After a restart, at most the last configuration may seem uncommitted.
+  return now_.mono >= store_commit_at_ ||
+         (writes && (now_.mono + step >= store_commit_at_ || config_index() > given_.commit));
+}
+
+// One batch for the disk.
 void Raft::Core::drain_persist(Output& out) {
   const HardState hard{term_, vote_, log_.commit()};
   const bool voted = hard.term != given_.term || hard.vote != given_.vote;
   const bool writes = voted || log_.dirty() || !snapshot_writes_.empty();
-  if (!writes && send_persisted_.empty()) {
+  const bool stores_hard = voted || (hard != given_ && is_commit_due(writes));
+  if (!writes && !stores_hard && send_persisted_.empty()) {
     return;
   }
   out.ticket = ++last_ticket_;
-  if (writes && hard != given_) {
+  if (stores_hard) {
     out.hard_state = given_ = hard;
+    store_commit_at_ = Instant::max();
   }
   out.must_sync = voted || log_.dirty();
   out.truncate_from = log_.pending_truncate();
@@ -413,7 +439,7 @@ void Raft::Core::drain_persist(Output& out) {
   log_.handed_over();
   out.snapshot_writes.swap(snapshot_writes_);
   out.send_after_persist.swap(send_persisted_);
-  tickets_.push_back({last_ticket_, log_.last(), term_, vote_});
+  tickets_.push_back({last_ticket_, log_.last(), term_, vote_, given_.commit});
   if (install_ && install_->ticket == 0) {
     install_->ticket = last_ticket_;
     out.must_sync = true;
@@ -433,7 +459,7 @@ void Raft::Core::drain_apply(Output& out) {
 }
 
 Instant Raft::Core::wake_at() const {
-  Instant at = reads_.deadline();
+  Instant at = std::min(reads_.deadline(), store_commit_at_);
   if (role_ != Role::kLeader) {
     // The first renewal is due at Instant::min(), from which the host cannot subtract its clock.
     return std::min({at, election_at_, std::max(follower_lease_.renew_at(), now_.mono)});

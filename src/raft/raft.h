@@ -44,6 +44,9 @@ struct Options {
   Duration heartbeat = 50ms;
   // Whether the group can ever have leases (raft/lease.h). It must not change between starts.
   bool leases = false;
+  // A new commit index goes to the disk within this time, alone if necessary, and joins entries
+  // only near the end of that time. 0: it joins every write, and is never written alone.
+  Duration commit_store_delay{};
   std::size_t append_bytes =
       std::size_t{1} << 20;  // one kAppend carries no more than this, but at least one entry
   // Of committed entries, per follower and drain(); the rest follows within a millisecond.
@@ -250,6 +253,8 @@ class Raft {
   // up or standing takes it an election time-out.
   void transfer(NodeId target, Now now);
 
+  // The next drain() stores the commit index, if the disk was not given it yet.
+  void store_commit();
   void drain(Output& out, Now now);
   // Keeps fewer applied entries in memory than Options::window_bytes allows. Returns the bytes of
   // all entries that remain there.
@@ -260,7 +265,8 @@ class Raft {
   Term term() const;
   NodeId leader() const;  // 0: none known
   Index commit() const;
-  Index first_index() const;  // a follower that lacks an earlier entry needs a snapshot
+  Index stored_commit() const;  // the disk has written it, though perhaps not synced it
+  Index first_index() const;    // a follower that lacks an earlier entry needs a snapshot
   Index last_index() const;
   Index persisted() const;  // the log is on this node's disk up to here
   Term last_term() const;

@@ -49,7 +49,8 @@ OrderedModule::OrderedModule(const Deps& deps)
                      std::bind_front(&LeaderBalancer::choose_successor, &balancer)},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, groups,
-                 partition_deps}) {
+                 partition_deps}),
+      final_commits(deps.partitions) {
   deps.cluster.query_router.add(
       PeerOp::kProgress,
       QueryRouter::Handler(std::bind_front(&Partitions::on_progress, &deps.partitions)));

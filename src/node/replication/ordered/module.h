@@ -10,6 +10,7 @@
 #include "node/base/session/handlers.h"
 #include "node/base/session/pipeline.h"
 #include "node/base/session/sessions.h"
+#include "node/replication/ordered/checkpoint/final_commits.h"
 #include "node/replication/ordered/group_directory.h"
 #include "node/replication/ordered/integrity/quarantine.h"
 #include "node/replication/ordered/leadership/leadership.h"
@@ -58,6 +59,7 @@ struct OrderedModule {
   MarkerGate marker_gate;
   Partition::Deps partition_deps;
   PartitionLifecycle lifecycle;
+  FinalCommits final_commits;
 };
 
 }  // namespace kvorum::node

@@ -17,6 +17,7 @@ constexpr FeatureVersion kOffsetHistorySince(ClockStep::kHistoryVersion);
 constexpr int kUnledPatience = 3;
 constexpr std::int64_t kMaxStampAgeMs = 60'000;
 constexpr Duration kComplaintInterval = 10s;
+constexpr Duration kCommitStoreDelay = 100ms;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
 
 }  // namespace
@@ -29,6 +30,8 @@ void RaftGroup::open(raft::Restored restored,
   group.election_timeout = runtime_.options().election_timeout;
   group.heartbeat = runtime_.options().heartbeat;
   group.leases = id_ != kMetaPartition;  // no client reads group 0, and it forms without delay
+  // A node starts with the metadata that it knows to be committed, so that must not lag.
+  group.commit_store_delay = id_ != kMetaPartition ? kCommitStoreDelay : Duration();
   group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
   group.pace = &runtime_.pacer();
   group.windows = &runtime_.windows();
