@@ -235,6 +235,8 @@ Result<void> RocksStore::open_with(bool read_only) {
   data.compaction_filter = &compaction_pauses_;
   data.compaction_thread_limiter.reset(rocksdb::NewConcurrentTaskLimiter("data", 1));
   data.memtable_factory = unsorted_memtables(pacer_);
+  // Nearly every write adds a record to `meta` (BatchBuilder::finish), and only a start reads it.
+  descriptors[kMeta].options.memtable_factory = data.memtable_factory;
   data.level0_slowdown_writes_trigger = free_space_.slowdown_tables(merged_files_usually());
   rocksdb::DB* db = nullptr;
   const auto status =

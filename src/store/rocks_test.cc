@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <rocksdb/db.h>
+#include <rocksdb/perf_context.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/snapshot.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -57,6 +59,35 @@ std::string format_of(const std::string& path) {
     EXPECT_TRUE(db.Get({}, handles[2], "f", &version).ok());
   });
   return version;
+}
+
+TEST_F(RocksTest, AnAppendComparesFewKeysHoweverManyCameBefore) {
+  constexpr std::uint64_t kAppends = 1000;
+  const auto store = open(true);
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  const auto before = rocksdb::get_perf_context()->user_key_comparison_count;
+  for (std::uint64_t index = 1; index <= kAppends; ++index) {
+    ASSERT_TRUE(write(*store, {AppendLog{kOne, {entry(index, 1)}}}));
+  }
+  const auto comparisons = rocksdb::get_perf_context()->user_key_comparison_count - before;
+  EXPECT_GT(comparisons, 0U);
+  EXPECT_LE(comparisons, 3 * kAppends) << "a skip list takes over 10 for each";
+}
+
+TEST_F(RocksTest, TheNewestOfManyHardStatesIsFoundBeforeAndAfterARestart) {
+  constexpr std::uint64_t kVersions = 100;
+  constexpr PartitionId kOther(2);
+  auto store = open(true);
+  for (std::uint64_t commit = 1; commit <= kVersions; ++commit) {
+    const HardState state{Term(1), NodeId(), Index(commit)};
+    ASSERT_TRUE(write(*store, {PutHardState{kOther, state}, PutHardState{kOne, state}}));
+  }
+  for (int starts = 0; starts < 3; ++starts) {
+    EXPECT_THAT(store->partitions().value(), ::testing::ElementsAre(kOne, kOther));
+    EXPECT_EQ(store->hard_state(kOne).value().commit, Index(kVersions));
+    store.reset();
+    store = open();
+  }
 }
 
 TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
