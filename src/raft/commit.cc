@@ -137,12 +137,12 @@ Message Raft::Core::make_reply(MessageType type, NodeId leader) const {
 
 // A heartbeat says nothing about the log, so its commit index stays within what the follower
 // acknowledged.
-void Raft::Core::send_heartbeat(Peer& peer) {
+void Raft::Core::send_heartbeat(Peer& peer, bool needs_reply) {
   Message beat = make(MessageType::kHeartbeat, peer.node);
   beat.commit =
       KVORUM_MUTANT(kHeartbeatPastMatch) ? log_.commit() : std::min(peer.match, log_.commit());
   beat.round = rounds_.last();
-  beat.sent_at = lease_.is_enabled() ? now_.mono : Instant();
+  beat.sent_at = lease_.is_enabled() && needs_reply ? now_.mono : Instant();
   peer.commit_told = std::max(peer.commit_told, beat.commit);
   send(std::move(beat));
 }
@@ -157,7 +157,10 @@ void Raft::Core::on_heartbeat(const Message& message) {
     reply.hint_index = log_.end().index;
     reply.hint_term = log_.end().term;
   }
-  send(std::move(reply));
+  const bool only_announces_commit = lease_.is_enabled() && message.sent_at == Instant();
+  if (reply.reject || !only_announces_commit) {
+    send(std::move(reply));
+  }
 }
 
 void Raft::Core::on_heartbeat_reply(const Message& message) {

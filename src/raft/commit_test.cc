@@ -1,6 +1,8 @@
 // When followers learn that an entry is committed.
 #include <gtest/gtest.h>
 
+#include <map>
+
 #include "raft/test_cluster.h"
 
 namespace kvorum::raft::commit_test {
@@ -62,6 +64,48 @@ TEST_F(CommitNotice, EndsASecondAfterTheLastLocalRead) {
   cluster.run_for(300ms);
   write();
   EXPECT_EQ(heartbeats, 0);
+}
+
+class CommitNoticeWithLeases : public testing::Test {
+ protected:
+  CommitNoticeWithLeases() {
+    cluster.elect(1);
+    cluster.run_for(1s);
+    cluster.on_deliver = [this](const Message& message, bool) { ++sent[message.type]; };
+  }
+
+  test::Cluster cluster{test::ClusterSetup{.options = {.self = {}, .leases = true}}};
+  std::map<MessageType, int> sent;
+};
+
+TEST_F(CommitNoticeWithLeases, GetsNoReply) {
+  cluster.raft(2).note_local_read();
+  ASSERT_TRUE(cluster.propose(1, "x"));
+  cluster.settle();
+  EXPECT_EQ(cluster.raft(2).commit(), cluster.raft(1).last_index());
+  EXPECT_EQ(sent[MessageType::kHeartbeat], 1);
+  EXPECT_EQ(sent[MessageType::kHeartbeatReply], 0);
+}
+
+TEST_F(CommitNoticeWithLeases, LeavesLeasesAndReadsToTheOtherHeartbeats) {
+  for (int i = 0; i < 100; ++i) {
+    cluster.raft(2).note_local_read();
+    cluster.raft(3).note_local_read();
+    ASSERT_TRUE(cluster.propose(1, "x"));
+    cluster.run_for(7ms);
+    ASSERT_TRUE(cluster.raft(1).has_lease(cluster.now().mono));
+  }
+  cluster.read(1, 1);
+  cluster.settle();
+  EXPECT_EQ(cluster.node(1).reads.size(), 1U);
+}
+
+TEST_F(CommitNoticeWithLeases, IsRefusedByAFollowerThatHasLostEntries) {
+  auto notice = test::message(MessageType::kHeartbeat, 1, 2, cluster.raft(1).term().value());
+  notice.commit = cluster.raft(2).last_index().next();
+  cluster.deliver(notice);
+  ASSERT_EQ(cluster.node(2).last.send_now.size(), 1U);
+  EXPECT_TRUE(cluster.node(2).last.send_now.front().reject);
 }
 
 class StoredCommit : public testing::Test {

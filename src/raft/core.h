@@ -200,7 +200,7 @@ class Raft::Core {
   Message make_reply(MessageType type, NodeId leader) const;
   void on_heartbeat(const Message& message);
   void on_heartbeat_reply(const Message& message);
-  void send_heartbeat(Peer& peer);
+  void send_heartbeat(Peer& peer, bool needs_reply);
 
   // read.cc
   void on_read_index(const Message& message);

@@ -85,7 +85,8 @@ struct Message {
   bool is_bulk = false;
   // kHeartbeat: the leader's clock, if it asks for a lease; the reply echoes it as its promise
   // (raft/lease.h). kReadIndex: the follower's clock, if it asks for a lease; the reply echoes it
-  // as the grant (raft/follower_lease.h). Otherwise zero.
+  // as the grant (raft/follower_lease.h). Otherwise zero. In a group with leases, a kHeartbeat
+  // without it only announces a commit, and needs no reply.
   Instant sent_at;
   Index hint_index;  // kAppendReply on rejection: best guess where the logs agree, and its term
   Term hint_term;

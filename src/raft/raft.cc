@@ -349,9 +349,9 @@ void Raft::Core::drain(Output& out, Now now) {
       if (peer.notify > std::max(peer.commit_told, peer.match)) {
         notify_before_ack(peer);
       }
-      const bool asked = round && is_asked_to_confirm(peer);
-      if (asked || awaits_commit(peer) || now.mono >= heartbeat_at_) {
-        send_heartbeat(peer);
+      const bool needs_reply = (round && is_asked_to_confirm(peer)) || now.mono >= heartbeat_at_;
+      if (needs_reply || awaits_commit(peer)) {
+        send_heartbeat(peer, needs_reply);
       }
     }
     if (!notify_.empty() && offers_.may_offer(log_, now.mono)) {
