@@ -3,68 +3,12 @@
 
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
-import threading
 import unittest
 
 from harness import BINARY, Connection, RespError, encode, free_base_port, wait_for
-
-
-class Relay:
-    """Passes TCP bytes on to 127.0.0.1:target until it is cut; healed, it takes new connections."""
-
-    def __init__(self, target):
-        self.target, self.open, self.pairs = target, True, []
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                near, _ = self.listener.accept()
-            except OSError:
-                return
-            try:
-                if not self.open:
-                    raise OSError("cut")
-                far = socket.create_connection(("127.0.0.1", self.target))
-            except OSError:
-                near.close()
-                continue
-            self.pairs.append((near, far))
-            for source, sink in ((near, far), (far, near)):
-                threading.Thread(target=self.pump, args=(source, sink), daemon=True).start()
-
-    @staticmethod
-    def pump(source, sink):
-        try:
-            while data := source.recv(1 << 16):
-                sink.sendall(data)
-        except OSError:
-            pass
-        for side in (source, sink):
-            try:
-                side.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
-            side.close()
-
-    def cut(self):
-        self.open = False
-        for pair in self.pairs:
-            for side in pair:
-                try:
-                    side.shutdown(socket.SHUT_RDWR)
-                except OSError:
-                    pass
-        self.pairs.clear()
-
-    def close(self):
-        self.listener.close()
-        self.cut()
+from relay import Relay
 
 
 class CutOff(unittest.TestCase):
