@@ -81,6 +81,7 @@ set_tests_properties(e2e/hosts e2e/names e2e/zones e2e/course e2e/sample/course
                      PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/survival PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)  # about 100 processes
 set_tests_properties(e2e/memory_in_transit PROPERTIES RUN_SERIAL ON)  # it takes all cores
+set_tests_properties(e2e/full_queues PROPERTIES RUN_SERIAL ON)  # its cases run side by side
 set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus
 
 # Once more with I/O threads, which a machine with few cores does not start by default.

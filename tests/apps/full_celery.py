@@ -1,30 +1,31 @@
-"""Celery on its defaults. tests/e2e/applications/full_queues_test.py describes the interface."""
+"""Celery on its defaults. tests/e2e/full_queue_harness.py describes the interface."""
 
 import sys
 
 from celery import Celery
 
-import jobs
+import full_jobs
+from jobs import URL
 
-app = Celery("full_celery", broker=jobs.URL)
-perform = app.task(name="perform")(jobs.perform)
-attempt = app.task(name="attempt")(jobs.attempt)
+app = Celery("full_celery", broker=URL)
+attempt = app.task(name="attempt", throws=(RuntimeError,))(full_jobs.attempt)
 
 
 @app.task(name="retried", bind=True)
 def retried(self, *arguments):
     try:
-        jobs.attempt(*arguments)
+        full_jobs.attempt(*arguments)
     except RuntimeError as error:
         self.retry(exc=error, countdown=1)
 
 
+def enqueue(number, kind, payload):
+    task = retried if kind == "retried" else attempt
+    task.apply_async((number, kind, payload), countdown=1 if kind == "scheduled" else None)
+
+
 if __name__ == "__main__":
-    if sys.argv[1] == "fill":
-        jobs.fill(perform.delay)
-    elif sys.argv[1] == "produce":
-        for number, kind in enumerate(jobs.load()):
-            task = retried if kind == "fails" else attempt
-            task.apply_async((number, kind, 0), countdown=2 if kind == "scheduled" else None)
+    if sys.argv[1] == "produce":
+        full_jobs.produce(enqueue)
     else:
-        app.worker_main(["worker", "--concurrency=2"])
+        app.worker_main(["worker", "--concurrency=2"])  # the default is the number of cores

@@ -1,26 +1,29 @@
-"""RQ on its defaults, or with $RESULT_TTL. full_queues_test.py has the interface."""
+"""RQ on its defaults. tests/e2e/full_queue_harness.py describes the interface."""
 
 import datetime
-import os
+import logging
 import sys
 
 import redis
 import rq
 
-import jobs
+import full_jobs
+from jobs import URL
 
-queue = rq.Queue(connection=redis.Redis.from_url(jobs.URL))
-options = {"result_ttl": int(os.environ["RESULT_TTL"])} if "RESULT_TTL" in os.environ else {}
+queue = rq.Queue(connection=redis.Redis.from_url(URL))
 
-if sys.argv[1] == "fill":
-    jobs.fill(lambda *arguments: queue.enqueue(jobs.perform, *arguments, **options))
-elif sys.argv[1] == "produce":
-    for number, kind in enumerate(jobs.load()):
-        job = (jobs.attempt, number, kind, 0)
-        if kind == "scheduled":
-            queue.enqueue_in(datetime.timedelta(seconds=2), *job)
-        else:
-            queue.enqueue(*job, retry=rq.Retry(max=1) if kind == "fails" else None)
+
+def enqueue(number, kind, payload):
+    job = (full_jobs.attempt, number, kind, payload)
+    if kind == "scheduled":
+        queue.enqueue_in(datetime.timedelta(seconds=1), *job)
+    else:
+        queue.enqueue(*job, retry=rq.Retry(max=1) if kind == "retried" else None)
+
+
+if sys.argv[1] == "produce":
+    full_jobs.produce(enqueue)
 else:
+    logging.getLogger("rq.worker").addFilter(lambda line: "RuntimeError" not in line.getMessage())
     worker = rq.Worker([queue], connection=queue.connection)
     worker.work(logging_level="WARNING", with_scheduler=True)

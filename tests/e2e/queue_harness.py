@@ -37,12 +37,13 @@ class ApplicationTest(unittest.TestCase):
     nodes = 3
     delay_seconds = 3  # of every fourth job
     environment = {}
+    is_audited = True
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.start_servers()
         self.audit = self.enterContext(contextlib.ExitStack())
-        if not os.environ.get("KVORUM_APPS_ON_REDIS"):
+        if self.is_audited and not os.environ.get("KVORUM_APPS_ON_REDIS"):
             self.audit.enter_context(audited(self, self.cluster))
 
     def tearDown(self):
@@ -58,12 +59,13 @@ class ApplicationTest(unittest.TestCase):
             self.addCleanup(cluster.destroy)
             self.ports = [cluster.port(node) for node in (1, 2, 3)]
 
-    def spawn(self, command, node=1):
+    def spawn(self, command, node=1, port=None, **streams):
         with open(self.folder / "output", "a") as output:
             process = subprocess.Popen(
-                command, cwd=self.folder, stdout=output, stderr=output, start_new_session=True,
+                command, cwd=self.folder, start_new_session=True,
+                **{"stdout": output, "stderr": output, **streams},
                 env={**os.environ, **self.environment, "NODE": str(node),
-                     "PORT": str(self.ports[node - 1])})
+                     "PORT": str(port or self.ports[node - 1])})
         self.addCleanup(process.wait)
         self.addCleanup(
             lambda: process.returncode is None and os.killpg(process.pid, signal.SIGKILL))

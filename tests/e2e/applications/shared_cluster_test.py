@@ -8,7 +8,8 @@ import tempfile
 import unittest
 
 from audit_harness import audited
-from harness import RespError, wait_for
+from full_queue_harness import is_accepted
+from harness import wait_for
 from resources.memory_limit_test import peak_megabytes
 from resources.memory_share_test import MB, LimitedCluster, unenforced_limit
 from resources.neighbours_test import SHARE, pipeline
@@ -99,7 +100,7 @@ class BusyCache(SharedCluster):
 
 
 class FullQueue(SharedCluster):
-    """The database exceeds its limit by more than the queues can free."""
+    """The database exceeds the producers' share of the reserve by more than the queues can free."""
 
     def setUp(self):
         self.start(1)
@@ -109,17 +110,13 @@ class FullQueue(SharedCluster):
     def fill(self, field, limit, key_bytes):
         while info(self.client, field) < limit - 2 * BATCH * ENTRY_BYTES:
             self.write_batch(self.client, key_bytes)
-        missing = limit - info(self.client, field)
-        self.client.ask("MSET", *[word for number in range(missing // ENTRY_BYTES + 3)
-                                  for word in (str(number).ljust(ENTRY_BYTES), "")])
-        wait_for(self.is_refused, "a full database")
+        while is_accepted(self.client, "RPUSH", self.long_key(), 1):  # as the worker's address
+            self.assertLess(info(self.client, field), 1.1 * limit)
+        self.client.ask("MSET", *[word for _ in range(3) for word in (self.long_key(), "")])
 
-    def is_refused(self):
-        self.written += 1  # the limit for keys refuses only new keys
-        try:
-            return not self.client.ask("RPUSH", self.written, 1)  # other writes may use the reserve
-        except RespError as error:
-            return str(error).startswith("OOM")
+    def long_key(self):
+        self.written += 1
+        return str(self.written).ljust(ENTRY_BYTES)
 
     def test_is_emptied_at_the_limit_for_keys(self):
         self.fill("used_memory_keys", info(self.client, "key_memory_limit"), ENTRY_BYTES)
