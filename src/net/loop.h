@@ -11,6 +11,7 @@
 
 #include "base/scaled_clock.h"
 #include "base/time.h"
+#include "net/iteration_meter.h"
 #include "net/socket.h"
 
 namespace kvorum::net {
@@ -26,12 +27,20 @@ class Loop {
   void schedule_turn() {
     if (!scheduled_) {
       scheduled_ = true;
+      meter_.begin(boot_time());
       asio::post(io_, [this] {
         scheduled_ = false;
         turn_();
+        const auto end = boot_time();
+        meter_.end(end, thread_cpu_time);
+        if (scheduled_) {
+          meter_.begin(end);
+        }
       });
     }
   }
+  // It counts from schedule_turn() on, so a handler that can take long calls that first.
+  IterationMeter& meter() { return meter_; }
 
   // Monotonic time goes on while the machine sleeps: log time and leases run by it. Asio's timers
   // do not, so they are set with expires_after().
@@ -67,6 +76,11 @@ class Loop {
     clock_gettime(CLOCK_BOOTTIME, &time);
     return Instant(std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec));
   }
+  static Duration thread_cpu_time() {
+    timespec time{};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    return std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec);
+  }
   [[gnu::cold]] static Instant scaled_time(Instant mono) {
     const std::scoped_lock lock(scaled_mutex_);
     return scaled_.at(mono);
@@ -82,6 +96,7 @@ class Loop {
   asio::io_context io_{kOneThread};
   std::function<void()> turn_;
   bool scheduled_ = false;
+  IterationMeter meter_;
 };
 
 }  // namespace kvorum::net

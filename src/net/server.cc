@@ -150,10 +150,10 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   // Completions that nobody will hear of any more stay in the loop, which outlives the threads.
   const auto deliver = [this](std::vector<node::DiskDone> done) {
     asio::post(loop_.io(), [this, done = std::move(done)]() mutable {
+      loop_.schedule_turn();
       for (auto& one : done) {
         node_->step(std::move(one), Loop::now());
       }
-      loop_.schedule_turn();
     });
   };
   DiskThread thread(disk, deliver);
@@ -423,8 +423,8 @@ void Server::Impl::on_timer() {
   }
   read_first_ = false;
   wake_at_ = Instant::max();
-  node_->tick(now);
   loop_.schedule_turn();
+  node_->tick(now);
 }
 
 void Server::Impl::watch_signals() {

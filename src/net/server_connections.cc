@@ -76,6 +76,7 @@ std::uint64_t Server::error_replies() const { return impl_->figures().errors.tot
 
 void Server::reset_figures() {
   memory().reset_statistics();
+  impl_->meter().reset();
   auto& figures = impl_->figures();
   figures = {
       .connected = figures.connected, .limit = figures.limit, .unencrypted = figures.unencrypted};
@@ -115,7 +116,14 @@ std::size_t Server::unread(node::ConnId conn) {
 }
 
 void Server::pause(bool on) { impl_->pause(on); }
-node::ClientFigures Server::figures() const { return impl_->figures(); }
+
+node::ClientFigures Server::figures() const {
+  auto figures = impl_->figures();
+  figures.longest_iteration = impl_->meter().longest();
+  figures.longest_iteration_cpu = impl_->meter().longest_cpu();
+  return figures;
+}
+
 std::optional<WallMs> Server::certificate_expiry() const { return impl_->tls().expiry(); }
 
 bool Server::has_more_input(node::ConnId conn) {

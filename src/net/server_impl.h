@@ -33,6 +33,7 @@ class Server::Impl {
   const ClientPort& clients(std::size_t number) const { return *clients_[number]; }
   void pause(bool on);
   node::ClientFigures& figures() { return figures_; }
+  IterationMeter& meter() { return loop_.meter(); }
   const ServerOptions& options() const { return options_; }
   const PeerPort& peers() const { return peers_; }
   const TlsLoader& tls() const { return tls_; }

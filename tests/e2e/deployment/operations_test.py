@@ -101,6 +101,14 @@ class Page(ClusterTest):
                      | table_words("reference/metrics.md", "Metrics of the cluster"))
         self.assertEqual(told - obvious - described, set())
 
+    def test_resetstat_resets_the_longest_iteration(self):
+        with self.cluster.connect(1) as client:
+            client.send_raw(b"INFO stats\r\nCONFIG RESETSTAT\r\nINFO stats\r\n")  # one iteration
+            before, _, after = client.read(), client.read(), client.read()
+        for field in ("longest_iteration_usec", "longest_iteration_cpu_usec"):
+            self.assertRegex(before, f"{field}:[1-9]")
+            self.assertIn(f"{field}:0\r", after)
+
     def test_readiness(self):
         self.assertEqual(self.http(1, "/readyz"), (200, '{"reads":"ready","writes":"ready"}\n'))
         self.cluster.kill(2)

@@ -23,6 +23,9 @@ struct ClientFigures {
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
   ErrorCounts errors{};  // that the node answered
+  // Of the event loop that serves them: in elapsed time, and in CPU time.
+  Duration longest_iteration{};
+  Duration longest_iteration_cpu{};
 };
 
 struct ClientSocket {

@@ -283,6 +283,8 @@ void Info::add_stats(const Sample& sample, status::Section& out) const {
       {"peer_messages_sent", counters.messages_sent},
       {"peer_bytes_sent", counters.peer_bytes},
       {"disk_syncs", counters.syncs},
+      {"longest_iteration_usec", clients.longest_iteration / std::chrono::microseconds(1)},
+      {"longest_iteration_cpu_usec", clients.longest_iteration_cpu / std::chrono::microseconds(1)},
       {"evicted_clients", deps_.sessions.memory().evictions()},
       {"client_memory_refusals", deps_.sessions.memory().refusals()},
       {"pubsub_channels", topics.of(TopicKind::kChannel).size()},
