@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <fstream>
+#include <iterator>
 
 namespace kvorum::app {
 namespace {
@@ -15,6 +17,11 @@ TEST(OpenFilesTest, AListingIsReusedForATimeThatGrowsWithItsLength) {
   const std::ifstream file("/dev/null");
   EXPECT_EQ(files.count(now + reuse - std::chrono::microseconds(1)), before);
   EXPECT_EQ(files.count(now + reuse), before + 1);
+}
+
+TEST(OpenFilesTest, TheCountAgreesWithAListing) {
+  const auto listed = std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {});
+  EXPECT_EQ(OpenFiles().count({}), static_cast<std::uint64_t>(listed - 1));
 }
 
 }  // namespace
