@@ -196,11 +196,7 @@ void Waiters::drain() {
   for (const auto id : std::exchange(written_, {})) {
     on_written(waiters_.at(id));
   }
-  for (auto& [id, read] : deps_.readers.take_served()) {
-    if (auto* waiter = find(id); waiter != nullptr && waiter->is_waiting()) {
-      on_read(*waiter, std::move(read));
-    }
-  }
+  drain_readers();
   const auto events = deps_.scheduler.drain();
   for (const auto& [id, source] : events.grants) {
     if (auto* waiter = find(id)) {
@@ -285,6 +281,9 @@ void Waiters::inspect_confirmed() {
 void Waiters::inspect(Waiter& waiter, Partition& partition) {
   using Readiness = BlockingCommand::Readiness;
   waiter.overdue_since.reset();
+  if (waiter.command->is_read()) {
+    return inspect_reader(waiter);
+  }
   const auto readiness = waiter.command->inspect(partition);
   const auto log_time = [&] { return partition.clock().at(deps_.runtime.now().mono); };
   if (waiter.origin != nullptr && readiness == Readiness::kEmpty) {
@@ -292,19 +291,8 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
       partition.outbox().push(*touch, ConnId());
     }
   }
-  if (waiter.command->is_read() && readiness == Readiness::kMustRun) {
-    // The user's permissions may have changed while it waited on another host.
-    const auto allowed = waiter.origin != nullptr && waiter.origin->is_resumed() ? authorize(waiter)
-                                                                                 : Result<void>();
-    waiter.may_read = allowed.has_value();
-    allowed ? finish(waiter) : finish(waiter, allowed.error());
-  } else if (waiter.command->is_read()) {
-    waiter.saw_empty = true;
-    deps_.readers.add(waiter.partition, waiter.id, *waiter.command);
-    enqueue(waiter);
-    block(waiter);
-  } else if (readiness == Readiness::kMustRun ||
-             (readiness == Readiness::kEmpty && waiter.command->is_due(log_time()))) {
+  if (readiness == Readiness::kMustRun ||
+      (readiness == Readiness::kEmpty && waiter.command->is_due(log_time()))) {
     request_pop(waiter);
   } else if (readiness != Readiness::kUnknown) {
     waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;
@@ -346,17 +334,6 @@ void Waiters::on_grant(Waiter& waiter, std::size_t source) {
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     confirm(waiter);  // until this replica has the entries too
   }
-}
-
-void Waiters::on_read(Waiter& waiter, std::shared_ptr<ReadTask> read) {
-  if (const auto allowed = authorize(waiter); !allowed) {
-    return finish(waiter, allowed.error());
-  }
-  if (kv::is_recorded_error(read->result.reply)) {
-    return confirm(waiter);  // a snapshot may have interrupted the read
-  }
-  waiter.read = std::move(read);
-  finish(waiter);
 }
 
 // The user's permissions may have changed during the wait.

@@ -152,7 +152,6 @@ class Waiters final : public WriteListener {
   void block(Waiter& waiter);
   void close(Waiter& waiter);
   void on_grant(Waiter& waiter, std::size_t source);
-  void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
   Result<void> authorize(const Waiter& waiter) const;
   // Pops at once, or when the origin confirms. Without a source, the whole command runs.
   void request_pop(Waiter& waiter, std::optional<std::size_t> source = std::nullopt);
@@ -166,6 +165,11 @@ class Waiters final : public WriteListener {
   void finish(Waiter& waiter, std::optional<Error> error = std::nullopt);
   void put_back(Waiter& waiter);
   void erase(Waiter& waiter);
+
+  // waiters_readers.cc
+  void drain_readers();
+  void inspect_reader(Waiter& waiter);
+  void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
 
   void enter(Waiter& waiter, Waiter::Phase phase, Instant timer);
   Instant request_deadline() const;
