@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 
 #include "base/bytes.h"
@@ -49,6 +50,8 @@ class Front {
   virtual bool continues_read() const { return false; }
   // After kRequest: whether more input follows, which will not wait for the reply.
   virtual bool has_more_input() const { return false; }
+  // If the last request is the wait of a watch, the prefix that it waits for; until the reply.
+  virtual std::optional<ByteView> watched_prefix() const { return std::nullopt; }
   // Of the last kRefused or kFatal.
   virtual const Error& error() const = 0;
 

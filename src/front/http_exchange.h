@@ -111,8 +111,8 @@ class Exchange {
   virtual bool one_step() const { return true; }
   // Its steps consist of reads, which the node should get at once so that they share a round trip.
   virtual bool batches_reads() const { return false; }
-  // Its current step is a read that waits for a change.
-  virtual bool blocks() const { return false; }
+  // If its current step is a read that waits for a change: the prefix of the keys in question.
+  virtual std::optional<ByteView> watched_prefix() const { return std::nullopt; }
 
  protected:
   // The command at the level asked for.

@@ -56,7 +56,7 @@ void HttpFront::expire() {
 
 // A watch gets a response, because HTTP clients do not reconnect by themselves.
 void HttpFront::on_closing() {
-  if (pending_.empty() || !pending_.front().exchange || !pending_.front().exchange->blocks()) {
+  if (!watched_prefix()) {
     return;
   }
   ended_ = pending_.front().framing.close = true;
@@ -64,6 +64,13 @@ void HttpFront::on_closing() {
        error_response(503, "ERR",
                       "the node ended the wait, for example because it has no leader: repeat the "
                       "request at any node"));
+}
+
+// An exchange with several steps is the last one, so it is also the first after its first replies.
+std::optional<ByteView> HttpFront::watched_prefix() const {
+  return pending_.empty() || !pending_.front().exchange
+             ? std::nullopt
+             : pending_.front().exchange->watched_prefix();
 }
 
 bool HttpFront::continues_read() const {

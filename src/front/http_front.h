@@ -26,6 +26,7 @@ class HttpFront final : public Front {
   Status next() override;
   std::span<const ByteView> args() const override { return args_; }
   bool continues_read() const override;
+  std::optional<ByteView> watched_prefix() const override;
   const Error& error() const override { return no_error_; }
   ReplyWriter& writer() override { return replies_; }
   std::uint64_t replies() const override { return replies_.replies(); }

@@ -34,13 +34,16 @@ struct Watch {
 };
 
 // It checks the feed before it blocks, because XREAD would also wait on a key that is no feed.
-// Entries that are already there take only that first step.
+// Events that are already there take only that first step. While it blocks, the node skips the
+// entries of other prefixes (node/features/blocking/feed_watch.h).
 class WatchExchange final : public Exchange {
  public:
   WatchExchange(Ask ask, Watch watch) : Exchange(std::move(ask)), watch_(std::move(watch)) {}
 
   bool one_step() const override { return false; }
-  bool blocks() const override { return blocks_; }
+  std::optional<ByteView> watched_prefix() const override {
+    return blocks_ ? std::optional(prefix()) : std::nullopt;
+  }
 
   Step begin() override {
     auto commands = feed_queries(ask(), watch_.feed);
@@ -65,13 +68,32 @@ class WatchExchange final : public Exchange {
     if (error) {
       return error_response(*error);
     }
+    std::span<const wire::Reply> entries;
     if (!read.elements.empty()) {
-      return respond(read.elements.front().elements.at(1).elements);
+      entries = read.elements.front().elements.at(1).elements;
     }
-    return blocks_ ? Step(respond({})) : block();
+    for (const auto& entry : entries) {
+      const auto& event = wire::field_of(entry.elements.at(1), "event").text;
+      if (event == "start" || event == "end") {
+        return error_response(event == "end" ? no_such_feed() : Error{ErrorCode::kGap, {}});
+      }
+    }
+    if (!entries.empty()) {
+      watch_.after = entries.back().elements.at(0).text;
+    }
+    const auto is_event = [this](const wire::Reply& entry) { return has_prefix(entry); };
+    return blocks_ || std::ranges::any_of(entries, is_event) ? Step(respond(entries)) : block();
   }
 
  private:
+  ByteView prefix() const { return watch_.prefix ? ByteView(*watch_.prefix) : ByteView(); }
+
+  // An entry is [id, [field, value, ...]]. One without fields reports only the position.
+  bool has_prefix(const wire::Reply& entry) const {
+    const auto& fields = entry.elements.at(1);
+    return !fields.elements.empty() && wire::field_of(fields, "key").text.starts_with(prefix());
+  }
+
   Words read_command(Words command) const {
     command.insert(command.end(),
                    {"COUNT", std::to_string(watch_.limit), "STREAMS", watch_.feed, watch_.after});
@@ -85,28 +107,19 @@ class WatchExchange final : public Exchange {
     return std::vector<Words>{read_command({"XREAD", "BLOCK", std::to_string(wait_ms)})};
   }
 
-  // Each entry is [id, [field, value, ...]].
   HttpResponse respond(std::span<const wire::Reply> entries) const {
-    for (const auto& entry : entries) {
-      const auto& event = wire::field_of(entry.elements.at(1), "event").text;
-      if (event == "start" || event == "end") {
-        return error_response(event == "end" ? no_such_feed() : Error{ErrorCode::kGap, {}});
-      }
-    }
     return object_response(200, [&](JsonWriter& json) {
       json.key("events").begin_array();
       for (const auto& entry : entries) {
-        write_event(entry.elements.at(1), json);
+        if (has_prefix(entry)) {
+          write_event(entry.elements.at(1), json);
+        }
       }
-      json.end_array();
-      json.member("position", entries.empty() ? watch_.after : entries.back().elements.at(0).text);
+      json.end_array().member("position", watch_.after);
     });
   }
 
-  void write_event(const wire::Reply& fields, JsonWriter& json) const {
-    if (watch_.prefix && !wire::field_of(fields, "key").text.starts_with(*watch_.prefix)) {
-      return;
-    }
+  static void write_event(const wire::Reply& fields, JsonWriter& json) {
     json.begin_object();
     for (std::size_t i = 0; i + 1 < fields.elements.size(); i += 2) {
       json.raw(json_field(fields.elements[i].text, fields.elements[i + 1].text));

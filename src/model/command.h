@@ -159,6 +159,7 @@ enum CommandFlag : std::int32_t {
   // XGROUP, XREADGROUP, XCLAIM, XAUTOCLAIM and kCreateFeed, from cluster version 21 on.
   kFeedRules21 = 1 << 5,
   kChecksIdleTime = 1 << 5,  // OBJECT, from cluster version 21 on
+  kWatchesPrefix = 1 << 5,   // XREAD of an HTTP watch, from version 22 on: it has the option PREFIX
   kIfLess = 1 << 5,
   kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,

@@ -124,6 +124,7 @@ class Server final : public node::Connections {
   void close_after_replies(node::ConnId conn) override;
   void cut(node::ConnId conn) override;
   void on_session_outdated(node::ConnId conn) override;
+  std::optional<ByteView> watched_prefix(node::ConnId conn) override;
   std::size_t unread(node::ConnId conn) override;
   void pause(bool on) override;
   bool has_more_input(node::ConnId conn) override;

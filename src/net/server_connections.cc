@@ -94,6 +94,11 @@ void Server::on_session_outdated(node::ConnId conn) {
   }
 }
 
+std::optional<ByteView> Server::watched_prefix(node::ConnId conn) {
+  const auto* const session = impl_->clients(conn).find(conn);
+  return session == nullptr ? std::nullopt : session->watched_prefix();
+}
+
 void Server::close_after_replies(node::ConnId conn) {
   auto& clients = impl_->clients(conn);
   if (auto* const session = clients.find(conn)) {

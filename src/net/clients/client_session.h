@@ -58,6 +58,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
   void on_session_outdated() { front_->on_session_outdated(); }
+  std::optional<ByteView> watched_prefix() const {
+    return closed_ ? std::nullopt : front_->watched_prefix();
+  }
   void close_after_replies() {
     closing_ = true;
     front_->on_closing();

@@ -83,6 +83,19 @@ Result<void> adapt_to_cluster_port(const Router::Deps& deps, Command& command) {
                                deps.ordered_writes.partitions.machine().scripts());
 }
 
+// To the XREAD of an HTTP watch (node/features/blocking/feed_watch.h).
+void add_watched_prefix(const Router::Deps& deps, const Session& session, Command& command) {
+  constexpr FeatureVersion kWatchedPrefixesSince(22);
+  if (command.op != Op::kAsk || static_cast<Call>(command.number) != Call::xread ||
+      !deps.forwarded.cluster.version.allows(kWatchedPrefixesSince)) {
+    return;
+  }
+  if (const auto prefix = deps.blocking.sessions.connections().watched_prefix(session.id)) {
+    command.flags |= kWatchesPrefix;
+    command.args.insert(command.args.begin(), {ByteView("PREFIX"), *prefix});
+  }
+}
+
 bool inspects_replicas(Op op) { return op == Op::kDump || op == Op::kDigest; }
 
 }  // namespace
@@ -167,6 +180,7 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
       is_keyless_script(command)) {
     command.flags |= kMayRedirect;
   }
+  add_watched_prefix(deps_, session, command);
   return make(session, *keyspace, command, terms, route);
 }
 

@@ -12,7 +12,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
-from harness import RespError, wait_for
+from harness import CLUSTER_VERSION, RespError, wait_for
 from frontends.http_test import OPENAPI, HttpTest
 
 import jsonschema  # harness has added its directory
@@ -107,6 +107,8 @@ class Watches(WatchTest):
 
     def setUp(self):
         super().setUp()
+        wait_for(lambda: all(self.cluster.status(node)["cluster-version"] == CLUSTER_VERSION
+                             for node in NODES), "the newest cluster version")
         self.cluster.ask(1, "KV.FEED", "CREATE", "changes", "VALUES", "MAXBYTES", "4kb")
         self.position = self.get("/v1/watch?feed=changes&wait_ms=0")["position"]
 
@@ -124,11 +126,18 @@ class Watches(WatchTest):
             batches.append([(event["event"], key_of(event), event.get("value_base64"))
                             for event in changes["events"]])
             position = changes["position"]
-        self.assertEqual(batches, [[], [("put", b"a\xff", "/g=="), ("put", b"a", None)],
-                                   [("del", b"a", None)], []])
+        self.assertEqual(batches, [[("put", b"a\xff", "/g==")],
+                                   [("put", b"a", None), ("del", b"a", None)], [], []])
         page = self.get("/v1/kv?feed=changes")
         self.assertEqual((list(map(key_of, page["items"])), page["position"]),
                          ([b"a\xff", b"b"], position))
+
+    def test_writes_to_other_prefixes_do_not_end_the_wait(self):
+        read = self.blocked_watch(2, f"prefix=a:&after={self.position}")
+        for number in range(20):  # more than the feed holds
+            self.cluster.ask(2, "SET", f"b:{number}", "v" * 500)
+        self.cluster.ask(2, "SET", "a:1", "v")
+        self.assertEqual([event["key"] for event in read()[1]["events"]], ["a:1"])
 
     def test_a_write_a_flush_and_a_drop_end_the_wait(self):
         read = self.blocked_watch(2)

@@ -279,6 +279,17 @@ void append_changes(Table& table, const Command& command, Version version, WallM
   append_touched_keys(table, evicts ? FeedEvent::kEvicted : FeedEvent::kDel, version, now);
 }
 
+std::optional<ByteView> changed_key(const StreamEntry& entry) {
+  Reader reader(entry.fields);
+  reader.varint();
+  const auto next_value = [&reader] {
+    reader.bytes();  // its name
+    return reader.bytes();
+  };
+  const auto event = next_value();
+  return event == "start" || event == "end" ? std::nullopt : std::optional(next_value());
+}
+
 void mark_lost_changes(Table& table, const Entry& entry, Term previous, Version version,
                        WallMs now) {
   // An elected leader begins its term with an empty entry, and Raft::take_over() with this type.

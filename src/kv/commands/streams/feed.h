@@ -7,9 +7,10 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "base/time.h"
-#include "kv/storage/stream_header.h"
+#include "kv/storage/stream.h"
 #include "kv/storage/table.h"
 #include "model/command.h"
 #include "model/reply.h"
@@ -26,6 +27,9 @@ void reply_feed_info(const Table& table, ReplyWriter& reply);
 // list: after the expiries of a log entry, and after a command.
 void append_expiries(Table& table, Version version, WallMs now);
 void append_changes(Table& table, const Command& command, Version version, WallMs now);
+
+// Of an entry of a feed. `start` and `end` have none, because they concern all keys.
+std::optional<ByteView> changed_key(const StreamEntry& entry);
 
 // Call it for each log entry of a table with a feed, before anything else is appended. If a
 // recovery or a restore may have lost changes just before the entry, it begins a new epoch with

@@ -86,6 +86,9 @@ Result<StreamRead> parse_stream_read(const Command& command) {
         return std::unexpected(ms.error());
       }
       read.claim_idle_ms = *ms;
+    } else if (left > 0 && !grouped && command.has(kWatchesPrefix) &&
+               same_word(args[i], "PREFIX")) {
+      read.prefix = args[++i];
     } else if (left > 0 && same_word(args[i], "COUNT")) {
       const auto count = parse_integer(args[++i]);
       if (!count) {

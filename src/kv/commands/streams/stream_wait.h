@@ -26,6 +26,7 @@ struct StreamRead {
   std::size_t count = SIZE_MAX;
   bool no_ack = false;
   std::optional<std::int64_t> claim_idle_ms;
+  std::optional<ByteView> prefix;  // with kWatchesPrefix; like BLOCK, it concerns only the wait
   std::size_t streams = 0;
   // Positions in Command::args: stream i has the key at first_key + i and the ID at first_id + i.
   std::size_t first_key = 0;

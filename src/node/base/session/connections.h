@@ -68,6 +68,9 @@ class Connections {
   virtual void on_session_outdated(ConnId) {}
   // During Node::request(): whether bytes of a further request have arrived with this one.
   virtual bool has_more_input(ConnId) { return false; }
+  // If the request that is being dispatched is the wait of an HTTP watch: its prefix, which may be
+  // empty. It is valid until the reply.
+  virtual std::optional<ByteView> watched_prefix(ConnId) { return std::nullopt; }
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()
   // tells when.
   virtual bool has_room(ConnId conn) = 0;

@@ -23,12 +23,17 @@ class TextConnections final : public Connections, private ReplyWriter {
   void pause(bool on) override { paused = on; }
   bool has_more_input(ConnId conn) override { return pipelining.contains(conn); }
   bool has_room(ConnId conn) override { return !full.contains(conn); }
+  std::optional<ByteView> watched_prefix(ConnId conn) override {
+    const auto found = prefixes.find(conn);
+    return found != prefixes.end() ? std::optional<ByteView>(found->second) : std::nullopt;
+  }
   ClientSocket socket(ConnId) override { return {local_address}; }
   ClientFigures figures() const override { return counted; }
 
   ClientFigures counted;
   std::map<ConnId, std::vector<std::string>> replies;
   std::set<ConnId> pipelining;  // more input follows each of their requests
+  std::map<ConnId, std::string> prefixes;  // of the connections that stand for HTTP watches
   std::set<ConnId> closed;
   std::set<ConnId> full;  // their clients do not read
   std::size_t told = 0;   // replies, and elements of arrays

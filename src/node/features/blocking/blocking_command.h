@@ -14,6 +14,8 @@
 
 namespace kvorum::node {
 
+class FeedWatch;
+
 class BlockingCommand {
  public:
   enum class Readiness : std::uint8_t {
@@ -35,6 +37,7 @@ class BlockingCommand {
   // While it is blocked, it is inspected at this interval even if no key changes. 0: never.
   std::int64_t retry_ms() const { return retry_ms_; }
 
+  virtual FeedWatch* as_feed_watch() { return nullptr; }
   // Empty for a command on streams.
   virtual std::optional<kv::BlockingPop::Form> pop_form() const { return std::nullopt; }
   // The partition must be unlocked, and at least as new as the command.

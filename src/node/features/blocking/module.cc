@@ -6,8 +6,10 @@ BlockingModule::BlockingModule(const Deps& deps)
     : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.peer_health,
                 deps.cluster.queries, deps.partitions),
       readers(deps.partitions),
+      watchers(deps.runtime, deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.ordered.groups, deps.auth.authorizer,
-               deps.partitions, deps.ordered.quarantine, scheduler, readers, deps.cluster.version}),
+               deps.partitions, deps.ordered.quarantine, scheduler, readers, watchers,
+               deps.cluster.version}),
       requests{deps.runtime,           deps.sessions,      deps.cluster.metadata,
                deps.cluster.keyspaces, deps.ordered.reads, waiters} {
   deps.ordered.partition_deps.observers.push_back(&scheduler);

@@ -31,6 +31,7 @@ struct BlockingModule {
 
   WaitScheduler scheduler;
   StreamReaders readers;
+  FeedWatchers watchers;
   Waiters waiters;
   BlockingRequest::Deps requests;
 };

@@ -7,6 +7,7 @@
 
 #include "kv/commands/streams/stream_wait.h"
 #include "model/calls.h"
+#include "node/features/blocking/feed_watch.h"
 
 namespace kvorum::node {
 namespace {
@@ -163,6 +164,11 @@ Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& com
         if (read.block_ms && !read.group) {
           auto confirmed = command;  // it runs only after a ReadIndex round
           confirmed.flags |= kConfirmed;
+          if (const auto after = read.prefix && read.streams == 1
+                                     ? kv::parse_stream_id(command.args[read.first_id])
+                                     : std::nullopt) {
+            return std::make_unique<FeedWatch>(confirmed, read, *after);
+          }
           return std::make_unique<StreamReadCommand>(confirmed, read);
         }
         const auto ids = key_args(command).subspan(read.first_id);

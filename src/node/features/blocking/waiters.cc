@@ -501,7 +501,7 @@ void Waiters::finish(Waiter& waiter, std::optional<Error> error) {
   enter(waiter, Waiter::Phase::kDone, Instant::max());
   waiter.error = std::move(error);
   deps_.scheduler.remove(waiter.partition, waiter.id);
-  deps_.runtime.wake(waiter.conn);
+  waiter.command->is_read() ? finish_reader(waiter) : deps_.runtime.wake(waiter.conn);
 }
 
 void Waiters::put_back(Waiter& waiter) {
@@ -545,7 +545,7 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
     waiter.deferred_bytes = 0;
   }
   if (phase == Waiter::Phase::kDone) {
-    deps_.readers.remove(waiter.partition, waiter.id);
+    remove_reader(waiter);
   }
   if (timer != Instant::max()) {
     timers_.emplace_hint(timers_.end(), timer, waiter.id);

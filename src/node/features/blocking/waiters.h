@@ -19,6 +19,7 @@
 #include "node/base/session/sessions.h"
 #include "node/base/version.h"
 #include "node/features/blocking/commands.h"
+#include "node/features/blocking/feed_watchers.h"
 #include "node/features/blocking/scheduler.h"
 #include "node/features/blocking/stream_readers.h"
 #include "node/replication/ordered/group_directory.h"
@@ -79,7 +80,7 @@ struct Waiter {
 
   bool may_read = false;           // the result of XREAD: the local replica has its reply
   std::shared_ptr<ReadTask> read;  // or it was served while the log was applied
-  Bytes reply;                     // of a pop, recorded; empty for a timeout
+  Bytes reply;                     // of a pop or a watch, recorded; empty stands for nil
   kv::ReplyRecorder recorder{reply};
   std::optional<WriteListener::Applied> applied;
   std::optional<Error> error;
@@ -100,6 +101,7 @@ class Waiters final : public WriteListener {
     const Quarantine& quarantine;
     WaitScheduler& scheduler;
     StreamReaders& readers;
+    FeedWatchers& watchers;
     const VersionGate& version;
   };
 
@@ -170,6 +172,8 @@ class Waiters final : public WriteListener {
   void drain_readers();
   void inspect_reader(Waiter& waiter);
   void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
+  void remove_reader(const Waiter& waiter);
+  void finish_reader(Waiter& waiter);
 
   void enter(Waiter& waiter, Waiter::Phase phase, Instant timer);
   Instant request_deadline() const;

@@ -11,18 +11,33 @@ void Waiters::drain_readers() {
       on_read(*waiter, std::move(read));
     }
   }
+  for (const auto id : deps_.watchers.take_due()) {
+    if (auto& waiter = waiters_.at(id); waiter.phase == Waiter::Phase::kBlocked) {
+      enter(waiter, Waiter::Phase::kConfirming, request_deadline());  // its last round will do
+      confirming_.emplace(waiter.partition, waiter.barrier, id);
+    }
+  }
 }
 
 void Waiters::inspect_reader(Waiter& waiter) {
+  auto* const watch = waiter.command->as_feed_watch();
+  if (watch != nullptr) {
+    deps_.watchers.remove(waiter.partition, waiter.id, *watch);
+  }
   if (waiter.command->inspect(*waiter.replica) == BlockingCommand::Readiness::kMustRun) {
-    // The user's permissions may have changed while it waited on another host.
-    const auto allowed = waiter.origin != nullptr && waiter.origin->is_resumed() ? authorize(waiter)
-                                                                                 : Result<void>();
+    // The user's permissions may have changed while it waited, here or on another host.
+    const bool has_waited =
+        waiter.saw_empty || (waiter.origin != nullptr && waiter.origin->is_resumed());
+    const auto allowed = has_waited ? authorize(waiter) : Result<void>();
     waiter.may_read = allowed.has_value();
     return allowed ? finish(waiter) : finish(waiter, allowed.error());
   }
   waiter.saw_empty = true;
-  deps_.readers.add(waiter.partition, waiter.id, *waiter.command);
+  if (watch == nullptr) {
+    deps_.readers.add(waiter.partition, waiter.id, *waiter.command);
+  } else if (watch->is_caught_up()) {
+    deps_.watchers.add(*waiter.replica, waiter.id, *watch);
+  }
   enqueue(waiter);
   block(waiter);
 }
@@ -36,6 +51,23 @@ void Waiters::on_read(Waiter& waiter, std::shared_ptr<ReadTask> read) {
   }
   waiter.read = std::move(read);
   finish(waiter);
+}
+
+void Waiters::remove_reader(const Waiter& waiter) {
+  if (auto* const watch = waiter.command->as_feed_watch()) {
+    deps_.watchers.remove(waiter.partition, waiter.id, *watch);
+    watch->store_position();  // it may go on waiting at another replica
+  } else {
+    deps_.readers.remove(waiter.partition, waiter.id);
+  }
+}
+
+void Waiters::finish_reader(Waiter& waiter) {
+  const auto* const watch = waiter.command->as_feed_watch();
+  if (watch != nullptr && !waiter.error && !waiter.may_read) {
+    waiter.reply = watch->position_reply();
+  }
+  deps_.runtime.wake(waiter.conn);
 }
 
 }  // namespace kvorum::node
