@@ -1,5 +1,7 @@
 #include "kv/commands/streams/stream_wait.h"
 
+#include <algorithm>
+
 #include "base/ascii.h"
 #include "base/mutant.h"
 #include "base/parse.h"
@@ -139,6 +141,19 @@ StreamId last_stream_id(const Table& table, ByteView key) {
 bool has_entries_after(const Table& table, ByteView key, StreamId id) {
   const auto stream = stream_at(table, key);
   return stream && stream->header().newest_id > id;
+}
+
+std::size_t estimate_bytes_after(const Table& table, ByteView key, StreamId id, std::size_t count) {
+  const auto stream = stream_at(table, key);
+  if (!stream || stream->size() == 0 || stream->header().newest_id <= id) {
+    return 0;
+  }
+  if (table.is_feed(key)) {  // it is never cold
+    const auto unread = stream->entries_after(id);
+    return stream->entry_bytes({unread.first, unread.first + std::min(count, unread.size())});
+  }
+  const auto mean = stream->entry_bytes() / stream->size();
+  return std::min(stream->chunk_bytes({id.next()}), mean * std::min(count, stream->size()));
 }
 
 bool has_feed_gap(const Table& table, ByteView key, FeedPosition position, FeedReader reader,

@@ -42,6 +42,8 @@ std::optional<Stream> stream_at(const Table& table, ByteView key);
 StreamId last_stream_id(const Table& table, ByteView key);
 // Whether the key is a stream with an entry above `id`.
 bool has_entries_after(const Table& table, ByteView key, StreamId id);
+// About the size of the first `count` such entries.
+std::size_t estimate_bytes_after(const Table& table, ByteView key, StreamId id, std::size_t count);
 
 enum class FeedReader : std::uint8_t {
   kUnconfirmed,  // its replica may lag, so a position above the last ID is no gap

@@ -29,6 +29,7 @@ class BlockingCommand {
   virtual ~BlockingCommand() = default;
 
   Command command() const { return decoded(encoded_); }
+  ByteView encoding() const { return encoded_; }
   bool is_same(const BlockingCommand& other) const { return encoded_ == other.encoded_; }
   bool is_read() const { return demand_.count == 0; }
   // A read has no sources before the first inspect().
@@ -37,6 +38,8 @@ class BlockingCommand {
   // While it is blocked, it is inspected at this interval even if no key changes. 0: never.
   std::int64_t retry_ms() const { return retry_ms_; }
 
+  // Of a read for which inspect() has returned kMustRun: an estimate of its reply.
+  virtual std::size_t reply_bytes(const kv::Table&) const { return 0; }
   virtual FeedWatch* as_feed_watch() { return nullptr; }
   // Empty for a command on streams.
   virtual std::optional<kv::BlockingPop::Form> pop_form() const { return std::nullopt; }

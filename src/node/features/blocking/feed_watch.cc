@@ -20,6 +20,7 @@ FeedWatch::FeedWatch(const Command& command, const kv::StreamRead& read, kv::Str
       feed_(command.args[read.first_key]),
       prefix_(read.prefix.value_or(ByteView())),
       id_argument_(read.first_id),
+      count_(read.count),
       position_(after),
       stored_position_(after) {
   demand_.count = 0;
@@ -32,6 +33,7 @@ bool FeedWatch::has_gap(const kv::Table& table, ByteView feed, kv::StreamId posi
 }
 
 BlockingCommand::Readiness FeedWatch::inspect(Partition& partition) {
+  skipped_ = 0;
   const auto& table = partition.machine().table();
   const auto stream = table.is_feed(feed_) ? kv::stream_at(table, feed_) : std::nullopt;
   const bool has_reply = !stream || has_gap(table, feed_, position_) || skip_others(*stream);
@@ -50,7 +52,10 @@ bool FeedWatch::skip_others(const kv::Stream& stream) {
     stream.each({first, std::min(end, first + kStepEntries)}, [&](const kv::StreamEntry& entry) {
       const auto key = kv::changed_key(entry);
       is_found = is_found || !key || key->starts_with(prefix_);
-      position_ = is_found ? position_ : entry.id;
+      if (!is_found) {
+        position_ = entry.id;
+        ++skipped_;
+      }
     });
   }
   return is_found;

@@ -25,7 +25,11 @@ class FeedWatch final : public BlockingCommand {
   FeedWatch* as_feed_watch() override { return this; }
   // Skips to the next entry with the prefix.
   Readiness inspect(Partition& partition) override;
-  // Whether the last inspect() has reached the end of the feed.
+  std::size_t reply_bytes(const kv::Table& table) const override {
+    return kv::estimate_bytes_after(table, feed_, position_, count_);
+  }
+  // How many entries the last inspect() has skipped, and whether it has reached the feed's end.
+  std::size_t skipped() const { return skipped_; }
   bool is_caught_up() const { return is_caught_up_; }
 
   const Bytes& feed() const { return feed_; }
@@ -44,8 +48,10 @@ class FeedWatch final : public BlockingCommand {
   Bytes feed_;
   Bytes prefix_;
   std::size_t id_argument_;
+  std::size_t count_;
   kv::StreamId position_;
   kv::StreamId stored_position_;
+  std::size_t skipped_ = 0;
   bool is_caught_up_ = false;
 };
 

@@ -7,8 +7,9 @@ BlockingModule::BlockingModule(const Deps& deps)
                 deps.cluster.queries, deps.partitions),
       readers(deps.partitions),
       watchers(deps.runtime, deps.partitions),
+      slices(deps.runtime),
       waiters({deps.runtime, deps.sessions, deps.ordered.groups, deps.auth.authorizer,
-               deps.partitions, deps.ordered.quarantine, scheduler, readers, watchers,
+               deps.partitions, deps.ordered.quarantine, scheduler, readers, watchers, slices,
                deps.cluster.version}),
       requests{deps.runtime,           deps.sessions,      deps.cluster.metadata,
                deps.cluster.keyspaces, deps.ordered.reads, waiters} {

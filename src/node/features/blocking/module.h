@@ -32,6 +32,7 @@ struct BlockingModule {
   WaitScheduler scheduler;
   StreamReaders readers;
   FeedWatchers watchers;
+  ReaderSlices slices;
   Waiters waiters;
   BlockingRequest::Deps requests;
 };

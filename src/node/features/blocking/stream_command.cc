@@ -15,7 +15,10 @@ namespace {
 class StreamReadCommand final : public BlockingCommand {
  public:
   StreamReadCommand(const Command& command, const kv::StreamRead& read)
-      : BlockingCommand(command), first_key_(read.first_key), streams_(read.streams) {
+      : BlockingCommand(command),
+        first_key_(read.first_key),
+        streams_(read.streams),
+        count_(read.count) {
     demand_.count = 0;
     timeout_ms_ = read.block_ms.value_or(0);
   }
@@ -28,6 +31,15 @@ class StreamReadCommand final : public BlockingCommand {
         demand_.sources.begin(), demand_.sources.end(),
         [&](const WaitSource& source) { return stream_supply(partition, source, 1) > 0U; });
     return any ? Readiness::kMustRun : Readiness::kEmpty;
+  }
+
+  std::size_t reply_bytes(const kv::Table& table) const override {
+    std::size_t bytes = 0;
+    for (const auto& source : demand_.sources) {
+      const auto seen = kv::parse_stream_id(source.detail).value_or(kv::kMaxStreamId);
+      bytes += kv::estimate_bytes_after(table, source.key, seen, count_);
+    }
+    return bytes;
   }
 
  private:
@@ -57,6 +69,7 @@ class StreamReadCommand final : public BlockingCommand {
 
   std::size_t first_key_;
   std::size_t streams_;
+  std::size_t count_;
 };
 
 constexpr std::int64_t kNoDelivery = INT64_MAX;

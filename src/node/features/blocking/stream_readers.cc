@@ -62,19 +62,18 @@ void StreamReaders::add_reads(PartitionId partition, Reads& reads) {
     return;
   }
   const auto first = served_.size();
-  std::map<Bytes, std::shared_ptr<ReadTask>> by_command;
+  std::map<ByteView, std::shared_ptr<ReadTask>> by_command;  // null: it goes on waiting
   for (const auto id : std::exchange(found->second.touched, {})) {
     auto& command = *found->second.commands.at(id);
-    if (command.inspect(*replica) != BlockingCommand::Readiness::kMustRun) {
-      continue;
-    }
-    auto bytes = encoded(command.command());
-    auto& read = by_command[bytes];
-    if (read == nullptr) {
-      read = std::make_shared<ReadTask>(ReadTask{std::move(bytes), ConnId(), nullptr});
+    const auto [entry, is_new] = by_command.try_emplace(command.encoding());
+    auto& read = entry->second;
+    if (is_new && command.inspect(*replica) == BlockingCommand::Readiness::kMustRun) {
+      read = std::make_shared<ReadTask>(ReadTask{Bytes(command.encoding()), ConnId(), nullptr});
       reads.push_back(read);
     }
-    served_.emplace_back(id, read);
+    if (read != nullptr) {
+      served_.emplace_back(id, read);
+    }
   }
   for (auto i = first; i < served_.size(); ++i) {
     remove(partition, served_[i].first);

@@ -209,7 +209,11 @@ void Waiters::drain() {
   }
   inspect_confirmed();
   while (first_timer_.is_due(deps_.runtime.now().mono)) {
-    on_timer(waiters_.at(timers_.begin()->second));
+    auto& waiter = waiters_.at(timers_.begin()->second);
+    if (!gets_time(waiter)) {
+      break;
+    }
+    on_timer(waiter);
   }
 }
 
@@ -270,7 +274,8 @@ void Waiters::inspect_confirmed() {
   for (auto next = confirming_.begin(); next != confirming_.end();) {
     const auto [partition_id, barrier, id] = *next++;
     auto& partition = *waiters_.at(id).replica;
-    if (partition.is_locked() || partition.read_index().confirmed() < barrier) {
+    if (partition.is_locked() || partition.read_index().confirmed() < barrier ||
+        !gets_time(waiters_.at(id))) {
       next = confirming_.upper_bound({partition_id, UINT64_MAX, 0});
     } else {
       inspect(waiters_.at(id), partition);

@@ -20,6 +20,7 @@
 #include "node/base/version.h"
 #include "node/features/blocking/commands.h"
 #include "node/features/blocking/feed_watchers.h"
+#include "node/features/blocking/reader_slices.h"
 #include "node/features/blocking/scheduler.h"
 #include "node/features/blocking/stream_readers.h"
 #include "node/replication/ordered/group_directory.h"
@@ -102,6 +103,7 @@ class Waiters final : public WriteListener {
     WaitScheduler& scheduler;
     StreamReaders& readers;
     FeedWatchers& watchers;
+    ReaderSlices& slices;
     const VersionGate& version;
   };
 
@@ -170,10 +172,13 @@ class Waiters final : public WriteListener {
 
   // waiters_readers.cc
   void drain_readers();
+  // False if it is a reader, and this iteration has no time for another.
+  bool gets_time(const Waiter& waiter);
   void inspect_reader(Waiter& waiter);
   void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
   void remove_reader(const Waiter& waiter);
   void finish_reader(Waiter& waiter);
+  void wake_readers();
 
   void enter(Waiter& waiter, Waiter::Phase phase, Instant timer);
   Instant request_deadline() const;

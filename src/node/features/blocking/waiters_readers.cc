@@ -4,8 +4,22 @@
 #include "node/features/blocking/waiters.h"
 
 namespace kvorum::node {
+namespace {
+
+// A reader that has yet to read gets all that its stream has gained by now.
+std::size_t expected_reply_bytes(const Waiter& waiter) {
+  if (!waiter.may_read) {
+    return waiter.recorded_reply().size();
+  }
+  const auto& replica = *waiter.replica;
+  return replica.is_locked() ? kReplyPartBytes
+                             : waiter.command->reply_bytes(replica.machine().table());
+}
+
+}  // namespace
 
 void Waiters::drain_readers() {
+  wake_readers();
   for (auto& [id, read] : deps_.readers.take_served()) {
     if (auto* waiter = find(id); waiter != nullptr && waiter->is_waiting()) {
       on_read(*waiter, std::move(read));
@@ -19,12 +33,18 @@ void Waiters::drain_readers() {
   }
 }
 
+bool Waiters::gets_time(const Waiter& waiter) {
+  return !waiter.command->is_read() || deps_.slices.begin_inspection();
+}
+
 void Waiters::inspect_reader(Waiter& waiter) {
   auto* const watch = waiter.command->as_feed_watch();
   if (watch != nullptr) {
     deps_.watchers.remove(waiter.partition, waiter.id, *watch);
   }
-  if (waiter.command->inspect(*waiter.replica) == BlockingCommand::Readiness::kMustRun) {
+  const auto readiness = waiter.command->inspect(*waiter.replica);
+  deps_.slices.on_skipped(watch != nullptr ? watch->skipped() : 0);
+  if (readiness == BlockingCommand::Readiness::kMustRun) {
     // The user's permissions may have changed while it waited, here or on another host.
     const bool has_waited =
         waiter.saw_empty || (waiter.origin != nullptr && waiter.origin->is_resumed());
@@ -67,7 +87,17 @@ void Waiters::finish_reader(Waiter& waiter) {
   if (watch != nullptr && !waiter.error && !waiter.may_read) {
     waiter.reply = watch->position_reply();
   }
-  deps_.runtime.wake(waiter.conn);
+  deps_.slices.add_reply(waiter.id);
+  wake_readers();
+}
+
+void Waiters::wake_readers() {
+  while (const auto id = deps_.slices.next_reply()) {
+    if (const auto* waiter = find(*id); waiter != nullptr && waiter->conn) {
+      deps_.slices.on_reply(expected_reply_bytes(*waiter));
+      deps_.runtime.wake(waiter->conn);
+    }
+  }
 }
 
 }  // namespace kvorum::node
