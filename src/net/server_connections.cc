@@ -28,7 +28,8 @@ ReplyWriter* Server::push(node::ConnId conn, std::size_t elements) {
   if (session == nullptr) {
     return nullptr;
   }
-  port.mark_dirty(*session);
+  constexpr std::size_t kUsualPushBytes = 256;  // of an invalidation
+  port.mark_pushed(*session, kUsualPushBytes);
   return session->push(elements);
 }
 

@@ -74,6 +74,7 @@ class Broadcast {
   // `encoded` is RESP2: an array of bulk strings, or one line.
   Broadcast(node::ClientMemory& memory, Bytes encoded, std::size_t receivers);
 
+  std::size_t size() const { return encoded_.size(); }
   void append_to(ClientOutput& output, bool is_resp3);
 
  private:

@@ -178,6 +178,19 @@ void ClientPort::mark_dirty(ClientSession& session) {
   }
 }
 
+void ClientPort::mark_pushed(ClientSession& session, std::size_t bytes) {
+  if (session.dirty) {
+    return;
+  }
+  const bool lags =
+      session.has_queued_push && !session.is_socket_full() &&
+      (session.unsent() >= options_.output_pause_bytes || guard_.memory().is_half_full());
+  pushed_.add(session, bytes, lags);
+  if (!flush_follows_ || guard_.memory().is_half_full()) {
+    loop_.schedule_turn();
+  }
+}
+
 void ClientPort::pause(bool on) {
   resumed_ = paused_ && !on;
   paused_ = on;
@@ -204,6 +217,15 @@ void ClientPort::begin_turn() {
 
 void ClientPort::flush() {
   flush_follows_ = false;
+  // First, so that a few subscribers have a message before its publisher has the reply.
+  pushed_.flush_slice([this](ClientSession& session) {
+    const auto before = figures_.bytes_out;
+    session.flush();
+    return figures_.bytes_out - before;
+  });
+  if (!pushed_.empty()) {
+    loop_.schedule_turn();
+  }
   batch_.swap(dirty_);
   for (const auto& session : batch_) {
     session->dirty = false;

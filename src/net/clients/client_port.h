@@ -13,6 +13,7 @@
 #include "net/clients/client_session.h"
 #include "net/clients/io_channel.h"
 #include "net/clients/memory_guard.h"
+#include "net/clients/push_queue.h"
 #include "net/descriptor_limit.h"
 #include "net/expiry.h"
 #include "net/listener.h"
@@ -90,6 +91,8 @@ class ClientPort {
   void schedule_turn() { loop_.schedule_turn(); }
   void serve_next_turn(ClientSession& session);
   void mark_dirty(ClientSession& session);
+  // In its place, for a push message of about this size. The flush may follow some turns later.
+  void mark_pushed(ClientSession& session, std::size_t bytes);
   // The node hears no more of it.
   void forget(ClientSession& session);
   // Its socket is closed.
@@ -136,7 +139,8 @@ class ClientPort {
   std::vector<std::shared_ptr<ClientSession>> dirty_;    // have replies to send
   std::vector<std::shared_ptr<ClientSession>> waiting_;  // go on next turn
   std::vector<std::shared_ptr<ClientSession>> batch_;    // of either, while it is worked off
-  bool flush_follows_ = false;                           // in this turn, so a reply needs no other
+  PushQueue<ClientSession> pushed_;
+  bool flush_follows_ = false;  // in this turn, so a reply needs no other
   bool paused_ = false;
   bool resumed_ = false;  // pause(false) came in this turn
   bool shutting_down_ = false;

@@ -76,7 +76,7 @@ ReplyWriter* ClientSession::push(std::size_t elements) {
 }
 
 void ClientSession::push(Broadcast& message) {
-  port_.mark_dirty(*this);
+  port_.mark_pushed(*this, message.size());
   if (writer() != nullptr && front_->resp_version() != 0) {
     has_pushes_ = true;
     message.append_to(out_, front_->resp_version() == 3);

@@ -33,6 +33,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   std::size_t unsent() const { return closed_ ? 0 : out_.unsent() + transport_->unsent(); }
   // Whether the kernel has all its output. If not, flush() is called when it has more of it.
   bool is_flushed();
+  bool is_socket_full() const { return writing_; }
 
   void on_ready(Poller::Events events);
   // Goes on where it stopped: requests that wait in memory first, then the socket.
@@ -88,6 +89,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   bool is_ending() const { return closed_ || cut_; }
 
   bool dirty = false;            // flush() is due this turn; the port keeps it
+  bool has_queued_push = false;  // the same, in this turn or a later one; the PushQueue keeps it
   bool waiting = false;          // go_on() is due next turn; the port keeps it
   bool unencrypted = false;      // although the port has TLS; the port keeps it
   std::size_t wanted_bytes = 0;  // that it waits for; the MemoryGuard keeps it
