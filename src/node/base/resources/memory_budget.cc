@@ -46,6 +46,14 @@ std::size_t MemoryBudget::key_bytes() const {
   return bytes;
 }
 
+std::size_t MemoryBudget::key_and_index_bytes() const {
+  auto bytes = key_bytes();
+  for (const auto* user : tracked_) {
+    bytes += user->index_bytes();
+  }
+  return bytes;
+}
+
 bool MemoryBudget::is_overrun() const {
   const auto budget = runtime_.options().memory_budget;
   return budget != 0 && used() > budget + plan().writing_bytes;

@@ -21,6 +21,8 @@ class MemoryUser {
   virtual std::size_t memory_bytes() const = 0;
   // The part that cannot be evicted. It may visit every partition.
   virtual std::size_t key_bytes() const { return 0; }
+  // Of sorted indexes, which stay in memory like keys, until both reach the limit for keys.
+  virtual std::size_t index_bytes() const { return 0; }
   virtual std::size_t partitions() const { return 0; }
   // What it holds for writes to disk that MemoryBudget::writing() does not count.
   virtual std::size_t unwritten_bytes() const { return 0; }
@@ -53,6 +55,8 @@ class MemoryBudget {
   static Error too_long();
 
   std::size_t key_bytes() const;
+  // What operators see as memory for keys. Indexes give way, so admission counts only key_bytes().
+  std::size_t key_and_index_bytes() const;
   std::size_t key_limit() const { return runtime_.options().key_memory_limit; }  // 0: none
 
   MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }

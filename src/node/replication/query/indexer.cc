@@ -133,7 +133,24 @@ void Indexer::tick() {
   }
 }
 
+std::size_t Indexer::index_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto id : indexed_) {
+    if (const auto* const partition = partitions_.find(id)) {
+      const auto& rows = partition->machine().table().rows();
+      bytes += rows.has_index() ? rows.index().memory_bytes() : 0;
+    } else if (const auto* const table = leaderless_table(id)) {
+      bytes += table->has_index() ? table->index().memory_bytes() : 0;
+    }
+  }
+  return bytes;
+}
+
 bool Indexer::evict(std::size_t /*keys*/) {
+  const auto limit = std::max(memory_.key_limit(), runtime_.options().memory_budget);
+  if (indexed_.empty() || memory_.key_and_index_bytes() < limit) {
+    return false;
+  }
   for (const auto id : indexed_) {
     update(id, &KeyIndex::shrink);
   }

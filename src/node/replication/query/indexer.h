@@ -19,13 +19,22 @@ namespace kvorum::node {
 
 class Indexer final : public RangeReader, public MemoryUser {
  public:
-  Indexer(Runtime& runtime, const Metadata& metadata, ClusterClock& clock, Partitions& partitions,
-          Leaderless& leaderless)
-      : runtime_(runtime),
-        metadata_(metadata),
-        clock_(clock),
-        partitions_(partitions),
-        leaderless_(leaderless) {}
+  struct Deps {
+    Runtime& runtime;
+    const MemoryBudget& memory;
+    const Metadata& metadata;
+    ClusterClock& clock;
+    Partitions& partitions;
+    Leaderless& leaderless;
+  };
+
+  explicit Indexer(const Deps& deps)
+      : runtime_(deps.runtime),
+        memory_(deps.memory),
+        metadata_(deps.metadata),
+        clock_(deps.clock),
+        partitions_(deps.partitions),
+        leaderless_(deps.leaderless) {}
 
   bool read(RangeRead& read, ConnId conn) override;
   Instant progressed_at() const override { return progressed_at_; }
@@ -34,6 +43,8 @@ class Indexer final : public RangeReader, public MemoryUser {
 
   // The tables count the memory of their indexes.
   std::size_t memory_bytes() const override { return 0; }
+  std::size_t index_bytes() const override;
+  // Shrinks the indexes only if evicting all values would not be enough.
   bool evict(std::size_t keys) override;
 
  private:
@@ -49,6 +60,7 @@ class Indexer final : public RangeReader, public MemoryUser {
   bool build_slice(PartitionId id, KeyIndex& index, std::size_t& examined) const;
 
   Runtime& runtime_;
+  const MemoryBudget& memory_;
   const Metadata& metadata_;
   ClusterClock& clock_;
   Partitions& partitions_;

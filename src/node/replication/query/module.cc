@@ -5,8 +5,8 @@ namespace kvorum::node {
 QueryModule::QueryModule(const Deps& deps)
     : reader(deps.runtime, deps.memory, deps.cluster.clock, deps.partitions,
              deps.leaderless.replica),
-      indexer(deps.runtime, deps.cluster.metadata, deps.cluster.clock, deps.partitions,
-              deps.leaderless.replica),
+      indexer({deps.runtime, deps.memory, deps.cluster.metadata, deps.cluster.clock,
+               deps.partitions, deps.leaderless.replica}),
       scatter_reads{deps.runtime,
                     deps.sessions,
                     deps.memory,

@@ -199,7 +199,7 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"used_memory_rss", resident},
       {"used_memory_dataset", deps_.memory.used()},
       {"memory_budget", deps_.runtime.options().memory_budget},
-      {"used_memory_keys", deps_.memory.key_bytes()},
+      {"used_memory_keys", deps_.memory.key_and_index_bytes()},
       {"key_memory_limit", deps_.memory.key_limit()},
       {"key_memory_of_keyspace", deps_.keys.bytes_of(sample.selected)},
       {"key_memory_evicts", deps_.keys.own().evicts},

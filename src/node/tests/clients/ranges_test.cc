@@ -198,15 +198,22 @@ TEST_F(Ranges, AScriptNeedsAHashTagAmongSeveralPartitions) {
   EXPECT_THAT(client.ask(script + "{a"), HasSubstr("CROSSSLOT"));
 }
 
-TEST_F(Ranges, TheIndexIsNoKeyMemoryAndGoesWhenIdle) {
+TEST_F(Ranges, TheIndexCountsAsKeyMemoryAndGoesWhenIdle) {
   auto client = start_one_partition([](Options& options) { options.index_idle_timeout = 5s; });
+  const auto reported_keys = [&client] {
+    const std::string field = "used_memory_keys:";
+    const auto info = client.ask("INFO memory");
+    return std::stoul(info.substr(info.find(field) + field.size()));
+  };
   fill(client, "c:", 1000);
   cluster->run_for(10s);
   const auto memory = machine().memory_bytes();
   const auto keys = machine().key_bytes();
+  const auto reported = reported_keys();
   client.ask("KV.RANGE PREFIX c:");
   EXPECT_GT(machine().memory_bytes(), memory + 5000);
-  EXPECT_EQ(machine().key_bytes(), keys);
+  EXPECT_EQ(reported_keys(), reported + index_bytes());
+  EXPECT_EQ(machine().key_bytes(), keys) << "it must not cause -OOM";
   cluster->run_for(8s);
   EXPECT_FALSE(machine().table().rows().has_index());
   EXPECT_EQ(machine().memory_bytes(), memory);
@@ -225,6 +232,26 @@ TEST_F(Ranges, AFullNodeKeepsASmallIndexAndFetchesNoValues) {
             fmt::format(R"([nil ["{}999"]])", prefix));
   cluster->run_for(100ms);
   EXPECT_LT(index_bytes(), 4 * KeyIndex::kMinRangeBytes);
+}
+
+TEST_F(Ranges, ValuesAreEvictedBeforeTheIndex) {
+  auto client = start_one_partition([](Options& options) {
+    options.memory_budget = std::size_t{20} << 20;
+    options.checkpoint_interval = 100ms;
+  });
+  for (int i = 0; i < 10; ++i) {
+    fill(client, fmt::format("c:{}:{:x<4000}", i, ""), 100);
+  }
+  client.ask("KV.RANGE PREFIX c:0: COUNT 1");
+  const auto whole = index_bytes();
+  ASSERT_GT(whole, 4'000'000U);
+  const std::string value(1 << 18, 'v');
+  for (int i = 0; i < 64; ++i) {
+    ASSERT_EQ(client.ask(fmt::format("SET image:{} {}", i, value)), "OK");
+  }
+  ASSERT_TRUE(cluster->run_until([this] { return machine().cold() > 0; }));
+  cluster->run_for(1s);
+  EXPECT_EQ(index_bytes(), whole);
 }
 
 TEST_F(Ranges, AScriptIsNotChargedForTheIndex) {
