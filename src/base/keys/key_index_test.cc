@@ -90,6 +90,15 @@ TEST(SortedKeys, TakeLittleMoreThanTheirBytes) {
   EXPECT_LE(keys.memory_bytes(), 10'000U * 36);
 }
 
+TEST(SortedKeys, LongKeysAreStoredOnce) {
+  SortedKeys keys;
+  Prng prng(1);
+  for (int i = 0; i < 1'000; ++i) {
+    keys.insert(fmt::format("{:<2000}", prng.next()));
+  }
+  EXPECT_LE(keys.memory_bytes(), 1'000U * 2'500);
+}
+
 TEST(KeyRange, APrefixMayEndWithTheHighestByte) {
   const auto range = KeyRange::of_prefix("a\xff");
   EXPECT_TRUE(range.contains("a\xff\xff"));

@@ -62,14 +62,17 @@ SortedKeys::Leaves::iterator SortedKeys::remove(Leaves::iterator leaf) {
 void SortedKeys::split(Leaves::iterator leaf) {
   const auto all = leaf_view(leaf->second);
   Reader reader(all);
-  reader.bytes();
+  auto lower = reader.bytes();
   while (!reader.done()) {
     const auto upper = reader.rest();
     const auto key = reader.bytes();
     if (reader.rest().size() <= all.size() / 2) {
-      splice(leaves_.emplace_hint(std::next(leaf), key, Leaf()), 0, 0, upper);
+      const auto shared = std::ranges::mismatch(key, lower).in1 - key.begin();
+      const auto separator = key.substr(0, static_cast<std::size_t>(shared) + 1);
+      splice(leaves_.emplace_hint(std::next(leaf), separator, Leaf()), 0, 0, upper);
       return splice(leaf, all.size() - upper.size(), upper.size(), {});
     }
+    lower = key;
   }
 }
 
