@@ -10,10 +10,13 @@
 namespace kvorum::front {
 
 // A writer that encodes strings as json_text() does. Keys and values may be binary, so add them
-// with `raw(json_field(name, bytes))`.
+// with write_field().
 inline JsonWriter api_json(std::string& out) {
   return JsonWriter(out, [](ByteView text, std::string& to) { to += json_text(text); });
 }
+
+// Adds the member that json_field() returns.
+void write_field(JsonWriter& json, ByteView name, ByteView bytes);
 
 // A response whose body is one object and a newline. `write_members` takes a JsonWriter.
 template <class WriteMembers>

@@ -136,6 +136,17 @@ TEST_F(KeyList, RejectsBadParameters) {
   EXPECT_TRUE(node_.asked().empty());
 }
 
+TEST(HttpListing, AnyByteAtAnyPlaceOfAValueIsEncoded) {
+  for (int byte = 0; byte < 256; ++byte) {
+    for (std::size_t place = 0; place < 11; ++place) {
+      Bytes value(11, 'v');
+      value[place] = static_cast<char>(byte);
+      EXPECT_EQ(json_field("f", value), byte < 128 ? "\"f\":" + json_text(value)
+                                                   : "\"f_base64\":" + json_text(base64(value)));
+    }
+  }
+}
+
 TEST(HttpListing, TheValuesOfAPageAreOneBatchOfReads) {
   const HttpOptions options;
   Bytes out;

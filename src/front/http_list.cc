@@ -109,8 +109,10 @@ class ListExchange final : public RangeExchange {
         if (has_values_ && values[i].reply.is_nil()) {
           continue;  // deleted in between
         }
-        json.begin_object().raw(json_field("key", keys_[i]));
-        if (has_values_) {
+        write_field(json.begin_object(), "key", keys_[i]);
+        if (has_values_ && values[i].reply.type == wire::Reply::Type::kBulk) {
+          write_field(json, "value", values[i].reply.text);
+        } else if (has_values_) {
           json.raw(json_value(values[i].reply));
         }
         json.end_object();

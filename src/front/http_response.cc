@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <cstdint>
+#include <cstring>
 #include <nlohmann/json.hpp>
 
 #include "base/shown_text.h"
@@ -98,6 +100,26 @@ unsigned status_of(ErrorCode code) {
   }
 }
 
+// Whether it is printable ASCII without quotes and backslashes. It tests eight bytes at a time. A
+// term sets a byte's top bit only if the word has a byte that needs an escape.
+bool needs_no_escapes(ByteView text) {
+  constexpr std::uint64_t kEach = 0x0101'0101'0101'0101;
+  std::uint64_t found = 0;
+  const auto test = [&found](ByteView part) {
+    auto word = kEach * 'a';
+    std::memcpy(&word, part.data(), part.size());
+    found |= word | (word + kEach) | (word - kEach * ' ') | ((word ^ (kEach * '"')) - kEach) |
+             ((word ^ (kEach * '\\')) - kEach);
+  };
+  for (; text.size() >= sizeof found; text.remove_prefix(sizeof found)) {
+    test({text.data(), sizeof found});
+  }
+  if (!text.empty()) {
+    test(text);
+  }
+  return (found & (kEach * 0x80)) == 0;
+}
+
 }  // namespace
 
 void append_response(const HttpResponse& response, const Framing& framing, Bytes& out) {
@@ -174,8 +196,20 @@ std::string json_field(ByteView name, ByteView bytes) {
   std::string out;
   out.reserve(name.size() + bytes.size() + sizeof(R"("":"")"));
   auto json = api_json(out);
-  is_utf8(bytes) ? json.member(name, bytes) : json.member(Bytes(name) + "_base64", base64(bytes));
+  write_field(json, name, bytes);
   return out;
+}
+
+void write_field(JsonWriter& json, ByteView name, ByteView bytes) {
+  if (needs_no_escapes(bytes) && needs_no_escapes(name)) {
+    auto& out = json.next();
+    out.push_back('"');
+    out.append(name).append(R"(":")").append(bytes).push_back('"');
+  } else if (is_utf8(bytes)) {
+    json.member(name, bytes);
+  } else {
+    json.member(Bytes(name) + "_base64", base64(bytes));
+  }
 }
 
 }  // namespace kvorum::front

@@ -122,7 +122,7 @@ class WatchExchange final : public Exchange {
   static void write_event(const wire::Reply& fields, JsonWriter& json) {
     json.begin_object();
     for (std::size_t i = 0; i + 1 < fields.elements.size(); i += 2) {
-      json.raw(json_field(fields.elements[i].text, fields.elements[i + 1].text));
+      write_field(json, fields.elements[i].text, fields.elements[i + 1].text);
     }
     json.end_object();
   }
