@@ -28,7 +28,9 @@ void KeyRange::end_before(ByteView key) {
 }
 
 void KeyPage::cut(std::size_t count) {
-  std::ranges::sort(keys);
+  if (!std::ranges::is_sorted(keys)) {  // those of one index are
+    std::ranges::sort(keys);
+  }
   std::size_t kept = 0;
   for (std::size_t bytes = 0; kept < std::min(count, keys.size()) && bytes < kMaxBytes; ++kept) {
     bytes += keys[kept].size();
@@ -42,6 +44,9 @@ void KeyPage::cut(std::size_t count) {
 void KeyPage::merge(KeyPage other, std::size_t count) {
   if (other.cursor && (!cursor || *other.cursor < *cursor)) {
     cursor = std::move(other.cursor);
+  }
+  if (keys.empty()) {
+    keys.swap(other.keys);
   }
   std::ranges::move(other.keys, std::back_inserter(keys));
   std::erase_if(keys, [this](const Bytes& key) { return cursor && key > *cursor; });
