@@ -147,6 +147,36 @@ TEST(HttpListing, AnyByteAtAnyPlaceOfAValueIsEncoded) {
   }
 }
 
+TEST(HttpListing, OneMgetReadsAPageOfStringsUnlessAKeyHasChanged) {
+  const HttpOptions options;
+  for (const bool has_changed : {false, true}) {
+    TestClient client([&](Bytes& out) { return std::make_unique<HttpFront>(options, out); },
+                      [&](const Request& request, ReplyWriter& reply) {
+                        if (request[0] == "KV.GET") {
+                          return reply.bulk(request[1] == "a" ? "1" : "2");
+                        }
+                        reply.array(2);
+                        if (request[0] == "MGET") {
+                          reply.bulk("1");
+                          return has_changed ? reply.nil() : reply.bulk("2");
+                        }
+                        reply.array(2);
+                        reply.nil();
+                        reply.array(2);
+                        reply.bulk("a");
+                        reply.bulk("b");
+                        Receipt receipt;
+                        receipt.suits_mget = true;
+                        reply.receipt(receipt, {});
+                      });
+    client.send("GET /v1/kv HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    EXPECT_THAT(client.take(),
+                testing::HasSubstr(R"([{"key":"a","value":"1"},{"key":"b","value":"2"}])"));
+    ASSERT_EQ(client.asked().size(), has_changed ? 4U : 2U);
+    EXPECT_EQ(client.asked()[1], (Request{"MGET", "a", "b"}));
+  }
+}
+
 TEST(HttpListing, TheValuesOfAPageAreOneBatchOfReads) {
   const HttpOptions options;
   Bytes out;

@@ -102,18 +102,18 @@ class ListExchange final : public RangeExchange {
     return keys_.empty() || !has_values_ ? on_values({}) : read_values();
   }
 
-  HttpResponse on_values(const std::vector<ReplyTree::Taken>& values) const override {
+  HttpResponse on_values(const std::vector<wire::Reply>& values) const override {
     return object_response(200, [&](JsonWriter& json) {
       json.key("items").begin_array();
       for (std::size_t i = 0; i < keys_.size(); ++i) {
-        if (has_values_ && values[i].reply.is_nil()) {
+        if (has_values_ && values[i].is_nil()) {
           continue;  // deleted in between
         }
         write_field(json.begin_object(), "key", keys_[i]);
-        if (has_values_ && values[i].reply.type == wire::Reply::Type::kBulk) {
-          write_field(json, "value", values[i].reply.text);
+        if (has_values_ && values[i].type == wire::Reply::Type::kBulk) {
+          write_field(json, "value", values[i].text);
         } else if (has_values_) {
-          json.raw(json_value(values[i].reply));
+          json.raw(json_value(values[i]));
         }
         json.end_object();
       }

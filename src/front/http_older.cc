@@ -96,10 +96,10 @@ class PrefixExchange final : public RangeExchange {
     return keys_.empty() ? Step(nothing()) : read_values();
   }
 
-  HttpResponse on_values(const std::vector<ReplyTree::Taken>& values) const override {
+  HttpResponse on_values(const std::vector<wire::Reply>& values) const override {
     Bytes body = "{";
     for (std::size_t i = 0; i < keys_.size(); ++i) {
-      const auto& reply = values[i].reply;
+      const auto& reply = values[i];
       if (!reply.is_nil() && (reply.type != Reply::Type::kArray || !reply.elements.empty())) {
         body.append(body.size() > 1 ? "," : "").append(json_text(to_utf8(keys_[i]))).append(":");
         body.append(json_text(to_utf8(text_of(reply))));

@@ -87,6 +87,8 @@ struct Receipt {
   std::int64_t age_ms = -1;   // bound on a read's age where one is known
   bool durable = false;       // on a majority's disks; leaderless: on those of `replicas`
   bool divided = false;  // among partitions by scope=partition; the rest describes the first part
+  // KV.RANGE, only for HTTP listings: one MGET can read the values of its page.
+  bool suits_mget = false;
   std::uint64_t client = 0;  // request id: (client, seq), 0 for reads
   std::uint64_t seq = 0;
   Outcome outcome = Outcome::kDefinite;

@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import random
+import re
 import socket
 import threading
 import unittest
@@ -81,6 +82,21 @@ class Listings(WatchTest):
                         self.keys(f"{query}&prefix={quote(prefix)}&from={quote(start)}"
                                   f"&before={quote(end)}"),
                         [key for key in keys if key.startswith(prefix) and start <= key < end])
+
+    def test_a_page_of_short_strings_takes_one_mget(self):
+        def calls(query, headers=None):
+            self.cluster.ask(1, "CONFIG", "RESETSTAT")
+            self.assertEqual(len(self.get(f"/v1/kv?{query}", headers=headers)["items"]), 2)
+            stats = self.cluster.ask(1, "INFO", "commandstats")
+            return dict(re.findall(r"cmdstat_(mget|kv\.get):calls=(\d+)", stats))
+        long = "v" * 600_000
+        self.cluster.ask(1, "MSET", "s:1", 1, "s:2", 2, "h:1", 1, "l:1", long, "l:2", long)
+        self.cluster.ask(1, "HSET", "h:2", "f", 1)
+        self.cluster.ask(1, "ACL", "SETUSER", "bob", "on", ">pw", "~*", "+@all", "-mget")
+        self.assertEqual(calls("prefix=s:"), {"mget": "1"})
+        self.assertEqual(calls("prefix=h:"), {"kv.get": "2"})
+        self.assertEqual(calls("prefix=l:"), {"kv.get": "2"})
+        self.assertEqual(calls("prefix=s:", {"Authorization": "Bearer bob:pw"}), {"kv.get": "2"})
 
     def test_bad_requests_get_a_clear_error(self):
         self.cluster.ask(1, "MSET", "key:1", "v", "key:2", "v")

@@ -64,6 +64,18 @@ bool is_short_range(const Partition& partition, const Command& command) {
          kv::is_short_read(command, partition.machine().table());
 }
 
+// MGET returns only strings, and its reply is built as a whole.
+bool are_short_strings(const Partition& partition, const std::vector<Bytes>& keys) {
+  constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
+  const auto& table = partition.machine().table();
+  std::size_t bytes = 0;
+  return !partition.is_locked() && std::ranges::all_of(keys, [&](const Bytes& key) {
+    const auto* const row = table.find(key);
+    return row != nullptr && row->type() == kv::Type::kString &&
+           (bytes += table.value_bytes(*row)) <= kMaxBytes;
+  });
+}
+
 }  // namespace
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
@@ -531,6 +543,8 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
     for (const auto* const one : scope_.all()) {
       session.raise_bound(one->id(), one->machine().applied());
     }
+    receipt.suits_mget = range_ != nullptr && terms_.with_receipt && session.login.may_do_all &&
+                         scope_.all().size() == 1 && are_short_strings(target, range_->page.keys);
   }
   if (session.started > 1 && !session.started_in &&
       (found.version != Version() ? found.version : target.machine().last_version()) >
