@@ -362,7 +362,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   eviction_.drain();
   pipeline_.advance_woken();
   backup_.drain(out);
-  return forwarding_.drain() || leaderless_.coordinator.holds() || runtime_.has_woken() ||
+  return forwarding_.drain() || leaderless_.coordinator.needs_drain() || runtime_.has_woken() ||
          blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
          partitions_.ready().any(
              [](const Partition& partition) { return partition.needs_drain(); });

@@ -68,6 +68,8 @@ class Coordinator {
   }
   RequestPtr throttle(Args args) { return gate_.hold(args); }
 
+  // A reply lets the next request of its connection begin after drain().
+  bool needs_drain() const { return holds() || deps_.leaderless.requests().has_new(); }
   // Collects the core's effects, and wakes the sessions whose requests are done.
   void drain(Output& out, store::Batch& batch);
 

@@ -97,6 +97,15 @@ void CoreRequests::set_read(ByteView key, const Counts& counts) {
   }
 }
 
+std::uint64_t CoreRequests::add_request(ConnId conn, bool writes) {
+  has_new_ = true;
+  const auto id = requests_.add();
+  auto& request = requests_.at(id);
+  request.conn = conn;
+  request.write = writes;
+  return id;
+}
+
 std::uint64_t CoreRequests::add_ticket(std::uint64_t id, std::size_t position,
                                        PartitionId partition) {
   auto& request = requests_.at(id);
@@ -138,10 +147,8 @@ void CoreRequests::refuse(std::uint64_t ticket) {
 std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const Command& command,
                                   const Counts& counts, const std::optional<dynamo::Context>& seen,
                                   Now now, const std::function<Counts(std::size_t)>& counts_of) {
-  const auto id = requests_.add();
+  const auto id = add_request(conn, is_write(command.op));
   auto& request = requests_.at(id);
-  request.conn = conn;
-  request.write = is_write(command.op);
   const bool merges = keyspace.conflict == Conflict::kMerge;
   const bool pairs = cmd::spec_of(command.op).partitioning.key_stride == 2;
   const bool many = is_divisible(command.op);
@@ -194,10 +201,8 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace,
                                   std::span<KeyBlocks::Block> blocks, bool writes,
                                   const Counts& counts, Now now,
                                   const std::function<Counts(std::size_t)>& counts_of) {
-  const auto id = requests_.add();
+  const auto id = add_request(conn, writes);
   auto& request = requests_.at(id);
-  request.conn = conn;
-  request.write = writes;
   request.results.resize(blocks.size() > 1 ? blocks.size() : 0);
   for (auto i = blocks.size(); i-- > 0;) {
     auto& [key, position, command] = blocks[i];
@@ -303,6 +308,7 @@ void CoreRequests::fail_all(ByteView why) {
 
 void CoreRequests::collect(std::vector<dynamo::Result>& results,
                            std::vector<std::pair<ConnId, std::uint64_t>>& done) {
+  has_new_ = false;
   for (Bytes* scratch : {&write_.key, &write_.value, &read_.key, &read_.command}) {
     if (scratch->capacity() > kScratchBytes) {
       Bytes().swap(*scratch);

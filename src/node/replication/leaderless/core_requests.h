@@ -105,6 +105,8 @@ class CoreRequests {
   // The size to expect of a remote read's values. It rises at once, and falls slowly.
   std::size_t remote_read_bytes() const { return remote_read_bytes_; }
 
+  // Whether a request has begun since the last collect(). The core has not sent or logged it yet.
+  bool has_new() const { return has_new_; }
   // Takes the core's results, and appends the requests that they complete to `done`.
   void collect(std::vector<dynamo::Result>& results,
                std::vector<std::pair<ConnId, std::uint64_t>>& done);
@@ -115,6 +117,7 @@ class CoreRequests {
   void set_clock_offset(ClockOffset offset) { clock_offset_ = offset; }
 
  private:
+  std::uint64_t add_request(ConnId conn, bool writes);
   // Fills in `read_`, but for the ticket, the partition and the command.
   void set_read(ByteView key, const Counts& counts);
   // Opens the ticket of the request's key at this position.
@@ -141,6 +144,7 @@ class CoreRequests {
   dynamo::WriteRequest write_;           // scratch: what begin() asks for
   dynamo::ReadRequest read_;             // the same
   std::vector<dynamo::Result> refused_;  // not by the core
+  bool has_new_ = false;
   bool stopping_ = false;
   bool stopped_ = false;
 };
