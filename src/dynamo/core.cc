@@ -120,6 +120,12 @@ void Core::note_own_writes(Token& token) const {
   token.seen.add({impl_->self.id, impl_->self.clock.counter()});
   token.stamp = std::max(token.stamp, clock());
 }
+void Core::hold_effect(PartitionId partition, ByteView key) {
+  impl_->self.effects.add(partition, key);
+}
+bool Core::may_hold_effects() const {
+  return impl_->self.disk_state == DiskState::kWorking && !impl_->self.effects.is_overdue();
+}
 void Core::step(Message message, Now now) {
   Impl& all = impl_->at(now);
   if (message.to == all.self.id.node && message.from != message.to) {

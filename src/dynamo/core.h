@@ -368,6 +368,10 @@ class Core {
   // A session has read such a row; in a causal partition it has seen its causes as well.
   void note_read(const Row& row, bool causal, WallMs now, Token& token);
   void note_own_writes(Token& token) const;  // all that this node has stamped so far
+  // Before a causal write that depends on those, although they may not be logged yet. Its record
+  // stays on this node until they are (held_effects.h).
+  void hold_effect(PartitionId partition, ByteView key);
+  bool may_hold_effects() const;  // not while the disk is late: such a write could only time out
   HybridTime clock() const;  // no stamp that it has seen is later, but for those of wrong clocks
   TimeRange time() const;    // as of the last input
   void step(Message message, Now now);

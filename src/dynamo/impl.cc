@@ -417,6 +417,7 @@ void Core::Impl::ack(std::uint64_t request, NodeId node) {
 }
 
 void Core::Impl::persisted(std::uint64_t ticket) {
+  self.effects.on_logged(ticket);
   while (const auto batch = self.disk.take_done(ticket)) {
     if (batch->bounds) {
       self.clock.persisted(*batch->bounds);
@@ -481,6 +482,7 @@ void Core::Impl::drain(Output& out) {
   self.outbox.drain(out);
   out.bounds = self.clock.next_bounds(writes.wait());
   self.disk.drain(partitions, out);
+  self.effects.drain(self.disk.last_ticket(), out.send_now);
   self.flushing = false;
   out.results.swap(self.results);
   self.results.clear();
@@ -490,10 +492,10 @@ void Core::Impl::drain(Output& out) {
     return reads.has(id) || writes.has(id) || self.outbox.has_sent(id) || queries.has(id);
   });
   const bool has_slices = !self.discarded.empty() || self.records.views().has_work();
-  out.wake_at =
-      std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
-                self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at(),
-                gaps.wake_at(), has_slices ? self.now.mono : Instant::max()});
+  out.wake_at = std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
+                          self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(),
+                          writes.wake_at(), gaps.wake_at(), self.effects.wake_at(),
+                          has_slices ? self.now.mono : Instant::max()});
 }
 
 }  // namespace kvorum::dynamo

@@ -59,6 +59,11 @@ inline constexpr std::size_t kLogLines = 100;                        // of one t
 inline constexpr std::size_t kParkedBytes = std::size_t{16} << 20;
 inline constexpr std::size_t kMinParkedBytes = std::size_t{256} << 10;
 
+// Messages wait so long, at most, for the log to have the causes of a write (held_effects.h). After
+// that only those with its record wait, and at most so many more bytes of them.
+inline constexpr Duration kCauseWait = 100ms;
+inline constexpr std::size_t kHeldEffectBytes = std::size_t{16} << 20;
+
 // Longer than rows of a node that is no more are on their way: in a message, a read, or behind a
 // value that the disk has.
 inline constexpr Duration kOnTheWay = 60s;

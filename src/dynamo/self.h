@@ -18,6 +18,7 @@
 #include "dynamo/records/conflict_list.h"
 #include "dynamo/records/disk.h"
 #include "dynamo/records/plain_records.h"
+#include "dynamo/requests/held_effects.h"
 #include "dynamo/schedule.h"
 #include "dynamo/timers.h"
 
@@ -79,6 +80,7 @@ struct Self {
   Disk disk;
   PlainRecords plain_records;
   Records records;
+  HeldEffects effects{*this};
   Schedule schedule;
   std::vector<Result> results;   // of this turn
   std::vector<std::string> log;  // of this turn

@@ -46,6 +46,7 @@ class Disk {
   void add_copy(std::uint64_t request) { copies_.push_back(request); }
 
   void drain(Partitions& partitions, Output& out);
+  std::uint64_t last_ticket() const { return last_ticket_; }
   std::optional<Batch> take_done(std::uint64_t ticket);
   Instant wake_at() const { return std::min({write_at_, known_at_, resume_at_}); }
 

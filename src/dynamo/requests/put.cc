@@ -310,6 +310,9 @@ bool Writes::send_again(std::uint64_t id) {
   if (held == nullptr || !held->context.covers(write.result.dot)) {
     return true;  // the partition's rows were dropped
   }
+  if (self_.effects.blocks(write.request.partition, key)) {
+    return true;
+  }
   if (write.patch.empty() && partition->fetches.add_if_cold(key)) {
     partition->fetches.add_write(id);
     return true;

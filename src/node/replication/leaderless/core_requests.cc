@@ -186,6 +186,9 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
     write_.ticket = ticket;
     write_.partition = partition;
     write_.seen = seen;
+    if (own.is_effect) {
+      core_->hold_effect(partition, key);
+    }
     if (merges) {
       set_merge_request(command, key, value, own, write_);
       start_merge_write(request, std::move(write_), now);

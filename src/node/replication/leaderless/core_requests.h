@@ -38,6 +38,7 @@ struct Counts {
   bool catches_up = false;  // ... once its replica has all of it
   Share share = Share::kCount;
   bool also_reads = false;  // a write with a condition, or with reads among its commands
+  bool is_effect = false;   // a causal write behind open ones (dynamo::Core::hold_effect())
 
   // With conflict=merge: how many replicas a write reads first, or 0. A plain one needs no more of
   // them for that than for its acknowledgement.

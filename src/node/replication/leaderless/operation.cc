@@ -208,21 +208,25 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   return {};
 }
 
-// The session's token lacks the open writes ahead of this one until they reply. A crash can lose an
-// open write, so it cannot be a cause: other nodes may have its effect by then.
+// The session's token lacks the open writes ahead of this one until they reply. An open write can
+// be a cause only if it waits for nothing but this node's log: no read reports the loss of one that
+// still waits for another replica (unconfirmed.h).
 void LeaderlessOperation::begin_own_session_write(const Session& session, const Command& command,
                                                   Now now) {
   const auto& core = deps_.leaderless.core();
+  const auto& keyspace = *deps_.keyspaces.of(session);
   auto token = session.leaderless.token;
-  if (session.started > 1) {
-    core.note_own_writes(token);
-  }
   auto own = counts(session);
   own.since = &token;
+  if (session.started > 1) {
+    core.note_own_writes(token);
+    own.is_effect = keyspace.causal;
+  }
   const auto before = core.last_counter(terms_.partition);
-  const auto& keyspace = *deps_.keyspaces.of(session);
   id_ = deps_.leaderless.requests().begin(session.id, keyspace, command, own, seen_, now, {});
-  may_be_followed_ = !keyspace.causal && core.last_counter(terms_.partition) != before;
+  const bool needs_others = own.w > 1 || own.share != Share::kCount || keyspace.current_w() > 1;
+  may_be_followed_ = core.last_counter(terms_.partition) != before &&
+                     (!keyspace.causal || (!needs_others && core.may_hold_effects()));
 }
 
 void LeaderlessOperation::raise_to_current_policies(const Session& session,

@@ -224,8 +224,13 @@ TEST_F(PipelineOrder, TheWritesOfASessionShareASyncAndKeepTheirOrder) {
   EXPECT_THAT(at(2, "talk").packet({"GET k0", "GET k1"}), ElementsAre(R"("50")", R"("41")"));
 }
 
-class CausalPipeline : public PipelineOrder, public testing::WithParamInterface<std::string> {};
-INSTANTIATE_TEST_SUITE_P(, CausalPipeline, testing::Values("one", "quorum"));
+// The level, and for how many milliseconds the disk is frozen before the crash.
+class CausalPipeline : public PipelineOrder,
+                       public testing::WithParamInterface<std::pair<std::string, int>> {};
+INSTANTIATE_TEST_SUITE_P(, CausalPipeline,
+                         testing::Values(std::pair<std::string, int>("one", 50),
+                                         std::pair<std::string, int>("one", 1500),
+                                         std::pair<std::string, int>("quorum", 50)));
 
 TEST_P(CausalPipeline, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
   ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE talk leaderless level=causal n=2 partitions=16"),
@@ -243,9 +248,9 @@ TEST_P(CausalPipeline, NoEffectOutlivesAnUnconfirmedCauseAheadOfIt) {
   cluster->run_for(1s);
   delay(1, 2, 60s);
   cluster->node(1).disk_held = true;
-  writer.send(fmt::format("KV.AT {} SET {} new", GetParam(), cause));
-  writer.send(fmt::format("KV.AT {} SET {} new", GetParam(), effect));
-  cluster->run_for(50ms);
+  writer.send(fmt::format("KV.AT {} SET {} new", GetParam().first, cause));
+  writer.send(fmt::format("KV.AT {} SET {} new", GetParam().first, effect));
+  cluster->run_for(GetParam().second * 1ms);
   cluster->crash(1);
   cluster->delays.clear();
   cluster->node(1).disk_held = false;

@@ -43,6 +43,19 @@ class LeaderlessWriteCost : public testing::Test {
   TestCluster cluster_{3};
 };
 
+TEST_F(LeaderlessWriteCost, PipelinedCausalWritesShareABatch) {
+  auto writer = client_of("level=causal");
+  EXPECT_LE(iterations_of(writer, "SET k{0} {0}"), 4U);
+  cluster_.run_for(10ms);
+  EXPECT_THAT(TestClient(cluster_, 2, "talk").packet({"KV.AT one GET k19", "KV.AT one GET k0"}),
+              testing::ElementsAre(R"("19")", R"("0")"));
+}
+
+TEST_F(LeaderlessWriteCost, ACausalWriteWaitsBehindOneThatNeedsAnotherReplica) {
+  auto writer = client_of("level=causal");
+  EXPECT_GE(iterations_of(writer, "KV.AT quorum SET k{0} {0}"), 2 * kWrites);
+}
+
 // The writes of several keys in a session do not overlap.
 TEST_F(LeaderlessWriteCost, AWriteIsLoggedInTheIterationThatAnswersTheOneAheadOfIt) {
   auto writer = client_of("level=causal");
