@@ -83,6 +83,9 @@ void Core::set_clock_source(ClockSource source, Now now) {
 void Core::write(WriteRequest&& request, Now now) {
   impl_->at(now).writes.write(std::move(request));
 }
+const Result* Core::write_in_group(const WriteRequest& request, Now now) {
+  return impl_->at(now).writes.write_in_group(request);
+}
 void Core::read(const ReadRequest& request, Now now) { impl_->at(now).reads.read(request); }
 const Row* Core::read_here(PartitionId partition, ByteView key, bool values, const Context* since) {
   return impl_->reads.read_here(partition, key, values, since);

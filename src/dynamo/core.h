@@ -346,6 +346,11 @@ class Core {
   void set_clock_error(std::int64_t error_ms);
   // It moves from the request only if it has to keep it, so a caller may reuse the buffers.
   void write(WriteRequest&& request, Now now);
+  // For a write that needs only this node's log. Returns its row and dot at once, valid until the
+  // next call; it is not acknowledged yet. The consecutive calls with one ticket, up to the next
+  // drain(), get one result without a row, which is kDone only if all of them are.
+  // Null: nothing was done, and write() must be asked.
+  const Result* write_in_group(const WriteRequest& request, Now now);
   void read(const ReadRequest& request, Now now);
   // A read with R = 1 on a node that holds the key, without a ticket: settled row, an empty
   // one if there is none; null: read() must be asked. Good until the next call. In a causal

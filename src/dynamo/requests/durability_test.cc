@@ -99,6 +99,27 @@ TEST_F(Logging, AnotherReplicasLogStandsInForASlowOne) {
   EXPECT_EQ(cluster_.at(2, "k"), "v");
 }
 
+TEST_F(Logging, AGroupHasOneResultOnceAnotherReplicaHasLoggedAllOfIt) {
+  constexpr std::uint64_t kTicket = 1000;
+  cluster_.node(1).disk_paused = true;
+  for (const auto* key : {"a", "b"}) {
+    WriteRequest request;
+    request.ticket = kTicket;
+    request.partition = kPartition;
+    request.key = key;
+    request.value = "v";
+    ASSERT_NE(cluster_.core(1).write_in_group(request, cluster_.now(1)), nullptr);
+  }
+  cluster_.run_for(Options().request_timeout / 8);
+  EXPECT_EQ(cluster_.result(1, kTicket), nullptr);
+  cluster_.run_for(Options().request_timeout / 4);
+  ASSERT_TRUE(is_done(1, kTicket));
+  EXPECT_EQ(cluster_.result(1, kTicket)->acks, 1U);
+  kill(2);
+  cluster_.start(2);
+  EXPECT_EQ(cluster_.at(2, "a") + cluster_.at(2, "b"), "vv");
+}
+
 TEST_F(Logging, AWriteThatNoLogTakesHasAnUnknownOutcome) {
   pause_disks();
   const auto ticket = cluster_.put(1, "k", "v");

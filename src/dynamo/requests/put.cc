@@ -70,6 +70,7 @@ void Writes::collect_garbage(PartitionId partition, Bytes key) {
 
 void Writes::end_turn() {
   close_lights();
+  trim(written_.row);
   if (patch_.capacity() > kScratchBytes) {
     Bytes().swap(patch_);
   }
@@ -412,7 +413,9 @@ void Writes::finish(Write& write, Ended ended, Error error) {
 }
 
 void Writes::report(Write& write) {
-  if (write.asker.node == NodeId()) {
+  if (write.group != nullptr) {
+    report_to_group(write);
+  } else if (write.asker.node == NodeId()) {
     self_.results.push_back(std::move(write.result));
   } else {
     answer(write);

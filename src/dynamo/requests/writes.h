@@ -18,6 +18,12 @@ namespace kvorum::dynamo {
 
 class Reads;
 
+// The result of light writes that have grown, which is reported when the last of them ends.
+struct GroupResult {
+  Result result;
+  std::size_t open = 0;
+};
+
 struct Write {
   WriteRequest request;
   ReplicaId asker;  // node 0: our own caller
@@ -25,6 +31,7 @@ struct Write {
   std::uint64_t position = 0;  // in its pipeline
   Instant deadline;
   Result result;
+  std::shared_ptr<GroupResult> group;  // it gets the outcome of `result`
   Nodes acked;
   bool forwarded = false;
   bool synced = false;        // every ack must follow a sync
@@ -52,6 +59,7 @@ class Writes {
       : self_(self), partitions_(partitions), hints_(hints), reads_(reads) {}
 
   void write(WriteRequest&& request);
+  const Result* write_in_group(const WriteRequest& request);  // light_writes.cc
   void collect_garbage(PartitionId partition, Bytes key);
   // A write's read of other replicas has ended, or the partition has moved away during it.
   void go_on(std::unique_ptr<Write> write, std::optional<Error> failure = std::nullopt);
@@ -86,11 +94,16 @@ class Writes {
     std::uint64_t highest = 0;
     std::deque<bool> taken;  // front: highest
   };
+  struct Light {
+    PartitionId partition;
+    std::uint64_t counter = 0;
+    std::size_t result = 0;  // its position in Lights::results
+  };
   struct Lights {  // the light writes of one iteration, which share a number (light_writes.cc)
     Instant deadline;
     std::vector<Result> results;
-    std::vector<PartitionId> partitions;
-    KeyList keys;
+    std::vector<Light> writes;
+    KeyList keys;  // one for each write
   };
   void begin(std::unique_ptr<Write> write);
   void refuse(Write& write, Error error) { finish(write, Ended::kRefused, std::move(error)); }
@@ -107,6 +120,10 @@ class Writes {
   void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // see causal.cc
   // light_writes.cc. False: the write is not light, or the number is not that of light writes.
   bool write_light(const WriteRequest& request);
+  Partition* find_if_light(const WriteRequest& request) const;
+  bool apply_light(Partition& partition, const WriteRequest& request, Result& written,
+                   std::size_t result);
+  void report_to_group(Write& write);
   void close_lights();
   bool finish_lights(std::uint64_t id);
   void grow_lights(std::uint64_t id);
@@ -131,7 +148,9 @@ class Writes {
   std::size_t deferred_bytes_ = 0;
   Lights new_lights_;  // of this iteration
   std::map<std::uint64_t, Lights> lights_;
-  Bytes patch_;  // scratch
+  std::size_t last_group_ = 0;  // the position of its result, if it is in new_lights_
+  Result written_;              // scratch: what write_in_group() returns
+  Bytes patch_;                 // scratch
 };
 
 }  // namespace kvorum::dynamo

@@ -232,6 +232,35 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace,
   return id;
 }
 
+std::uint64_t CoreRequests::begin_set(ConnId conn, PartitionId partition, const Command& command,
+                                      const Counts& counts, Now now,
+                                      std::optional<WrittenVersion>& version) {
+  const bool joins =
+      group_.id != 0 && group_.conn == conn && group_.has_effects == counts.is_effect;
+  auto id = joins ? group_.id : add_request(conn, true);
+  write_.ticket = id;
+  write_.partition = partition;
+  write_.seen.reset();
+  set_request(command, command.args[0], command.args[1], counts, clock_offset_, write_);
+  if (counts.is_effect) {
+    core_->hold_effect(partition, command.args[0]);
+  }
+  const auto* const written = stopping_ ? nullptr : core_->write_in_group(write_, now);
+  if (written == nullptr) {
+    id = joins ? add_request(conn, true) : id;
+    write_.ticket = add_ticket(id, 0, partition);
+    start_write(std::move(write_), now);
+    return id;
+  }
+  const auto& fresh = written->row.siblings.front();  // it has superseded all others
+  version.emplace(written->row.context, written->dot, fresh.stamp, fresh.deadline);
+  auto& group = requests_.at(id);
+  group.open = 1;
+  ++group.members;
+  group_ = {id, conn, counts.is_effect};
+  return id;
+}
+
 bool CoreRequests::done(std::uint64_t id) const {
   const auto* request = requests_.find(id);
   return request != nullptr && request->open == 0;
@@ -239,6 +268,19 @@ bool CoreRequests::done(std::uint64_t id) const {
 
 const CoreRequests::Progress& CoreRequests::request(std::uint64_t id) const {
   return requests_.at(id);
+}
+
+const CoreRequests::Progress& CoreRequests::request_of_member(std::uint64_t id,
+                                                              const WrittenVersion& version) {
+  auto& group = requests_.at(id);
+  auto& result = group.results.front();
+  auto& siblings = result.row.siblings;
+  auto& sibling = siblings.empty() ? siblings.emplace_back() : siblings.front();
+  result.row.context = version.context;
+  result.dot = sibling.dot = version.dot;
+  sibling.stamp = version.stamp;
+  sibling.deadline = version.deadline;
+  return group;
 }
 
 void CoreRequests::charge(std::uint64_t id, ClientAccount& account) {
@@ -257,6 +299,14 @@ void CoreRequests::charge(std::uint64_t id, ClientAccount& account) {
 }
 
 void CoreRequests::forget(std::uint64_t id) { requests_.erase(id); }
+
+void CoreRequests::on_replied(std::uint64_t id) {
+  if (auto& members = requests_.at(id).members; members > 1) {
+    --members;
+  } else {
+    forget(id);
+  }
+}
 
 void CoreRequests::take_result(dynamo::Result&& result,
                                std::vector<std::pair<ConnId, std::uint64_t>>& done) {
@@ -284,6 +334,7 @@ void CoreRequests::take_result(dynamo::Result&& result,
 
 // Nobody is left to end them: a write may have been done.
 void CoreRequests::fail_all(ByteView why) {
+  group_ = {};
   refused_.clear();  // their tickets are still open, and must not get two results
   std::map<std::uint64_t, std::vector<std::uint64_t>> tickets;  // by request; sorted below
   for (const auto& [ticket, part] : parts_) {                   // tidy: allow pure
@@ -312,6 +363,7 @@ void CoreRequests::fail_all(ByteView why) {
 void CoreRequests::collect(std::vector<dynamo::Result>& results,
                            std::vector<std::pair<ConnId, std::uint64_t>>& done) {
   has_new_ = false;
+  group_ = {};
   for (Bytes* scratch : {&write_.key, &write_.value, &read_.key, &read_.command}) {
     if (scratch->capacity() > kScratchBytes) {
       Bytes().swap(*scratch);

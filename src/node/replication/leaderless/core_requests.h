@@ -1,5 +1,8 @@
 // The client requests that the leaderless core is working on. A request with several keys has one
 // ticket for each, and is done when all of them are.
+//
+// The consecutive SETs of a connection that wait only for the same batch of the log are a *group*:
+// they share one id and one result, and each keeps only the version that it has written.
 #pragma once
 
 #include <algorithm>
@@ -47,6 +50,14 @@ struct Counts {
   }
 };
 
+// What a member of a group has written, without the value.
+struct WrittenVersion {
+  dynamo::Context context;
+  Dot dot;
+  HybridTime stamp;
+  std::optional<WallMs> deadline;
+};
+
 class CoreRequests {
  public:
   struct Progress {
@@ -54,8 +65,9 @@ class CoreRequests {
     bool write = false;
     // A later request could overtake it: another node coordinates a key, or a write catches up.
     bool remote = false;
-    bool reads_first = false;  // only a write that does the same cannot overtake it
-    std::size_t open = 0;      // tickets
+    bool reads_first = false;   // only a write that does the same cannot overtake it
+    std::uint32_t members = 0;  // of a group: those that have not replied
+    std::size_t open = 0;       // tickets
     // Once all are there: of each key; of one that is named twice, once.
     boost::container::small_vector<dynamo::Result, 1> results;
     // For each argument of a read of several keys: its result, counted from the last one.
@@ -67,6 +79,7 @@ class CoreRequests {
     void begin_anew() {
       conn = ConnId();
       write = remote = reads_first = false;
+      members = 0;
       open = 0;
       results.clear();
       from_end = {};
@@ -98,11 +111,17 @@ class CoreRequests {
   std::uint64_t begin(ConnId conn, const Keyspace& keyspace, std::span<KeyBlocks::Block> blocks,
                       bool writes, const Counts& counts, Now now,
                       const std::function<Counts(std::size_t)>& counts_of);
+  // The same for a SET without a context, with conflict=lww. It sets `version` if it is in a group.
+  std::uint64_t begin_set(ConnId conn, PartitionId partition, const Command& command,
+                          const Counts& counts, Now now, std::optional<WrittenVersion>& version);
   bool done(std::uint64_t id) const;
   const Progress& request(std::uint64_t id) const;
+  // Of a group that is done: with the result that this member would have had by itself.
+  const Progress& request_of_member(std::uint64_t id, const WrittenVersion& version);
   // Charges the results of a request that is done.
   void charge(std::uint64_t id, ClientAccount& account);
   void forget(std::uint64_t id);
+  void on_replied(std::uint64_t id);  // forgets it, unless other members have yet to reply
   // The size to expect of a remote read's values. It rises at once, and falls slowly.
   std::size_t remote_read_bytes() const { return remote_read_bytes_; }
 
@@ -141,6 +160,13 @@ class CoreRequests {
   };
   std::uint64_t next_part_ = kPart;
   boost::unordered_flat_map<std::uint64_t, Part> parts_;  // by ticket
+
+  struct Group {
+    std::uint64_t id = 0;  // 0: none
+    ConnId conn;
+    bool has_effects = false;  // they cannot be acknowledged by other replicas, but their cause can
+  };
+  Group group_;  // that the next SET may join, until the core is drained
 
   dynamo::WriteRequest write_;           // scratch: what begin() asks for
   dynamo::ReadRequest read_;             // the same

@@ -37,6 +37,12 @@ void encode_for_answer(const Command& command, Bytes& out) {
   encode(bare, out);
 }
 
+Command bare_set() {
+  Command bare;
+  bare.op = Op::kSet;
+  return bare;
+}
+
 void remember_write(Session& session, PartitionId partition, const dynamo::Result& result) {
   if (result.ended == dynamo::Ended::kDone && result.dot.counter != 0) {
     session.writes.add({partition, result.dot.replica}, {result.dot.counter, result.acks});
@@ -190,8 +196,16 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
                          counts_of);
   } else if (is_own_session_write()) {
     begin_own_session_write(session, command, now);
-  } else {
+  } else if (mixed_ != nullptr) {
     id_ = requests.begin(session.id, keyspace, command, counts(session), seen_, now, counts_of);
+  } else {
+    begin_in_core(session, keyspace, command, counts(session), now);
+  }
+  if (version_) {
+    if (saved_command.size() >= kLargeReadBytes) {
+      Bytes().swap(saved_command);
+    }
+    return {};
   }
   const auto& request = requests.request(id_);
   use_ = {!request.write, request.remote, request.reads_first};
@@ -206,6 +220,14 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
     saved_command.swap(bare);  // `command` points into the old one
   }
   return {};
+}
+
+void LeaderlessOperation::begin_in_core(const Session& session, const Keyspace& keyspace,
+                                        const Command& command, const Counts& counts, Now now) {
+  auto& requests = deps_.leaderless.requests();
+  id_ = command.op == Op::kSet && !seen_ && keyspace.conflict == Conflict::kLww
+            ? requests.begin_set(session.id, terms_.partition, command, counts, now, version_)
+            : requests.begin(session.id, keyspace, command, counts, seen_, now);
 }
 
 // The session's token lacks the open writes ahead of this one until they reply. An open write can
@@ -223,7 +245,7 @@ void LeaderlessOperation::begin_own_session_write(const Session& session, const 
     own.is_effect = keyspace.causal;
   }
   const auto before = core.last_counter(terms_.partition);
-  id_ = deps_.leaderless.requests().begin(session.id, keyspace, command, own, seen_, now, {});
+  begin_in_core(session, keyspace, command, own, now);
   const bool needs_others = own.w > 1 || own.share != Share::kCount || keyspace.current_w() > 1;
   may_be_followed_ = core.last_counter(terms_.partition) != before &&
                      (!keyspace.causal || (!needs_others && core.may_hold_effects()));
@@ -287,6 +309,11 @@ void LeaderlessOperation::reply_local(Session& session) {
   }
 }
 
+const CoreRequests::Progress& LeaderlessOperation::progress() {
+  auto& requests = deps_.leaderless.requests();
+  return version_ ? requests.request_of_member(id_, *version_) : requests.request(id_);
+}
+
 void LeaderlessOperation::reply(Session& session) {
   if (is_local()) {
     return reply_local(session);
@@ -294,10 +321,10 @@ void LeaderlessOperation::reply(Session& session) {
   if (use_.any()) {
     session.leaderless.open.remove(ordered_keys(), use_);
   }
-  const auto command = decoded(saved_command);
+  const auto command = version_ ? bare_set() : decoded(saved_command);
   const auto* keyspace = deps_.keyspaces.of(session);
-  const auto& request = deps_.leaderless.requests().request(id_);
-  const auto now = deps_.tokens.time_of(session, terms_);
+  const auto& request = progress();
+  const auto now = writes() ? WallMs() : deps_.tokens.time_of(session, terms_);
   const auto limit = deps_.runtime.options().kv.command_memory_bytes;
   auto& reply = deps_.sessions.reply(session);
   if (terms_.with_receipt) {
@@ -351,7 +378,7 @@ void LeaderlessOperation::reply(Session& session) {
       }
     }
   }
-  deps_.leaderless.requests().forget(id_);
+  deps_.leaderless.requests().on_replied(id_);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }

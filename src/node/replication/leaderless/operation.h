@@ -107,6 +107,8 @@ class LeaderlessOperation final : public DataRequest {
   std::size_t value_bytes(const Keyspace& keyspace, const Command& command) const;
   bool is_large_read_done(Session& session);
   Result<void> begin(Session& session, const Command& command);
+  void begin_in_core(const Session& session, const Keyspace& keyspace, const Command& command,
+                     const Counts& counts, Now now);
   void begin_own_session_write(const Session& session, const Command& command, Now now);
   OpenKeys::Keys ordered_keys() const {
     return terms_.in_session ? OpenKeys::Keys(&OpenKeys::kAllKeys, 1)
@@ -120,6 +122,7 @@ class LeaderlessOperation final : public DataRequest {
   Counts counts(const Session& session) const { return counts(session, terms_); }
   Counts counts(const Session& session, const Terms& terms) const;
   void reply_local(Session& session);
+  const CoreRequests::Progress& progress();  // once it is done
   // A policy may have changed while the write waited in its queue. The transition would not cover
   // it at the earlier W.
   void raise_to_current_policies(const Session& session, const Command& command);
@@ -146,6 +149,7 @@ class LeaderlessOperation final : public DataRequest {
   OpenKeys::Use use_;             // the same
   boost::container::small_vector<std::uint64_t, 1> keys_;
   std::optional<dynamo::Context> seen_;
+  std::optional<WrittenVersion> version_;  // of a SET in a group, which needs no saved command
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;
   std::unique_ptr<LargeRead> large_read_;
