@@ -10,6 +10,11 @@ constexpr std::size_t kMaxVersionDigits = 3;
 
 constexpr bool is_decimal_digit(char c) { return c >= '0' && c <= '9'; }
 
+// find_first_of() would call memchr() for each byte of the key.
+constexpr bool is_any_separator(char c) {
+  return c == '_' || c == '-' || c == ':' || c == '/' || c == '.';
+}
+
 // "v2" and "oauth2" are names. "17", "u42", hashes and email addresses are not.
 bool is_name_segment(ByteView segment) {
   int digits = 0;
@@ -54,9 +59,9 @@ KeyPrefix prefix_of_key(ByteView key) {
   if (!parent.empty()) {
     return {parent, parent};
   }
-  if (const auto at = start == 0 ? key.find_first_of("_-:/.") : ByteView::npos;
-      at != ByteView::npos && is_name_segment(key.substr(0, at))) {
-    start = at + 1;
+  if (start == 0) {
+    const ByteView name(key.begin(), std::ranges::find_if(key, is_any_separator));
+    start = name.size() < key.size() && is_name_segment(name) ? name.size() + 1 : 0;
   }
   return {key.substr(0, start), key.substr(0, start)};
 }
