@@ -200,9 +200,16 @@ void Table::splice(const Spot& spot, std::size_t offset, ByteView part, Version 
   after_change(spot.ref, row, version, bytes_before);
 }
 
+// Of all that before_change() takes back, only the digest depends on the deadline.
 void Table::set_deadline(const Spot& spot, std::optional<WallMs> deadline, Version version) {
   note_before(spot);
-  before_change(spot);
+  const auto* const collection = large(*spot.row);
+  const auto value_sum = collection != nullptr ? collection->digest() : spot.row->value_sum();
+  const auto fingerprint_of = [&](const Row& row) {
+    return mix_fingerprint(spot.ref.hash, row.version(), deadlines_.of(row), row.tag(), value_sum,
+                           row.type());
+  };
+  const auto before = fingerprint_of(*spot.row);
   const auto size = spot.row->value_size();
   const auto bytes_before = spot.row->bytes();
   if (deadline) {
@@ -211,7 +218,11 @@ void Table::set_deadline(const Spot& spot, std::optional<WallMs> deadline, Versi
   } else {
     deadlines_.remove(*spot.link);
   }
-  after_change(spot.ref, **spot.link, version, bytes_before);
+  Row& row = **spot.link;
+  row.set_version(version);
+  sketch_counts_.forget(spot.ref, row);
+  add_to_digest(spot.ref, fingerprint_of(row) - before);
+  mark(spot.ref, row, bytes_before);
 }
 
 void Table::erase(const Spot& spot) {
