@@ -14,7 +14,8 @@
 namespace kvorum::kv {
 namespace {
 
-constexpr std::size_t kFewBytes = 4096;  // what finding an element costs, or tells
+constexpr std::size_t kFewBytes = 4096;          // what finding an element costs, or tells
+constexpr std::size_t kMaxComparedStreams = 64;  // each is compared with all the others
 
 // Bytes of so many elements; negative: of as many.
 std::size_t bytes_of(const Large& large, std::int64_t count) {
@@ -118,7 +119,6 @@ std::size_t sorted_range_bytes(const Command& command, const Large& set) {
 
 // The IDs that an XRANGE, XREVRANGE, XREAD or XREADGROUP can return from this stream.
 IdRange returned_ids(const Command& command, ByteView key, const Stream& stream) {
-  constexpr std::size_t kMaxStreams = 64;  // each of them is compared with all the others
   const auto& args = command.args;
   const auto call = static_cast<Call>(command.number);
   if (call == Call::xrange || call == Call::xrevrange) {
@@ -127,7 +127,7 @@ IdRange returned_ids(const Command& command, ByteView key, const Stream& stream)
         .value_or(IdRange{});
   }
   const auto read = parse_stream_read(command);
-  if (!read || read->claim_idle_ms || read->streams > kMaxStreams) {
+  if (!read || read->claim_idle_ms || read->streams > kMaxComparedStreams) {
     return {};
   }
   const auto group = read->group ? stream.group(*read->group) : std::nullopt;
@@ -141,12 +141,40 @@ IdRange returned_ids(const Command& command, ByteView key, const Stream& stream)
   return {first};
 }
 
+// An upper limit of the entries that an XREADGROUP returns from this stream, if it reads only the
+// consumer's own pending entries.
+std::optional<std::size_t> history_size(const Command& command, ByteView key,
+                                        const Stream& stream) {
+  const auto read = parse_stream_read(command);
+  if (!read || !read->group || read->claim_idle_ms || read->streams > kMaxComparedStreams) {
+    return std::nullopt;
+  }
+  for (std::size_t i = 0; i < read->streams; ++i) {
+    if (command.args[read->first_key + i] == key) {
+      const auto id = streams::parse_id(command.args[read->first_id + i]);
+      if (id.value_or(kMaxStreamId) == kMaxStreamId) {  // as ">"
+        return std::nullopt;
+      }
+    }
+  }
+  const auto group = stream.group(*read->group);
+  const auto consumer = group ? stream.consumer(*group, read->consumer) : std::nullopt;
+  return group && consumer ? stream.max_pending(*group, *consumer) : 0;
+}
+
 }  // namespace
 
 std::size_t replied_bytes(const Command& command, ByteView key, const Large& large) {
   constexpr std::size_t kMinSearchedBytes = std::size_t{256} << 10;
   const auto reach = cmd::spec_of_call(command.number).behavior.reach;
-  const auto bytes = reached_bytes(command, large, Reach::kAnswer);
+  auto bytes = reached_bytes(command, large, Reach::kAnswer);
+  // The mean size says nothing about a huge entry.
+  if (static_cast<Call>(command.number) == Call::xreadgroup && large.type() == Type::kStream &&
+      bytes > 4 * kFewBytes && !large.may_have_huge_element()) {
+    if (const auto count = history_size(command, key, Stream(large))) {
+      bytes = std::min(bytes, bytes_of(large, static_cast<std::int64_t>(*count)));
+    }
+  }
   if (large.value_bytes() < kMinSearchedBytes || command.args.size() < 3) {
     return bytes;
   }

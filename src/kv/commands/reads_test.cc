@@ -109,6 +109,32 @@ TEST_F(DirectReads, ReportsOnFewConsumersAreShortHoweverManyEntriesArePending) {
   }
 }
 
+// A pipeline continues only while the estimates of its replies are small.
+TEST_F(DirectReads, TheEstimateOfAConsumersHistoryIgnoresTheEntriesOfOthers) {
+  write("XGROUP CREATE x g 0 MKSTREAM");
+  for (int i = 0; i < 1000; ++i) {
+    write("XADD x * f " + Bytes(100, 'v'));
+  }
+  write("XREADGROUP GROUP g me COUNT 2 STREAMS x >");
+  write("XREADGROUP GROUP g busy COUNT 500 STREAMS x >");
+  const auto estimate = [this](const std::string& consumer, const std::string& id) {
+    return machine_.value_bytes(
+        spec_from("XREADGROUP GROUP g " + consumer + " STREAMS x " + id).command());
+  };
+  EXPECT_LT(estimate("me", "0"), 5000U);
+  EXPECT_LT(estimate("new", "0"), 5000U);
+  EXPECT_GT(estimate("busy", "0"), 50'000U);
+  EXPECT_GT(estimate("me", ">"), 49'800U);
+
+  const auto disk = store::open_mem();
+  checkpoint(machine_, *disk);
+  while (machine_.evict(1'000'000)) {
+  }
+  ASSERT_GT(machine_.cold(), 0U);
+  EXPECT_LT(estimate("me", "0"), 50'000U);
+  EXPECT_GT(estimate("busy", "0"), 50'000U);
+}
+
 TEST_F(DirectReads, OnlyBoundedWorkIsShort) {
   write("SADD few a b");
   write("SADD many" + numbered(" {:050}", 1000));

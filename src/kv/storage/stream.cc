@@ -263,6 +263,16 @@ Span Stream::pending(const ConsumerGroup& group, const Consumer& consumer, IdRan
                                 owned_record(group, consumer.number, range.last));
 }
 
+std::size_t Stream::max_pending(const ConsumerGroup& group, const Consumer& consumer) const {
+  const auto& records = large_->names_;
+  if (records.sums().cold == 0) {
+    return pending(group, consumer).size();
+  }
+  const auto first = owned_record(group, consumer.number, kMinStreamId);  // the shortest name
+  const auto last = owned_record(group, consumer.number, kMaxStreamId);
+  return records.bytes_between(prefix_order_of(first), prefix_order_of(last)) / first.size();
+}
+
 PendingEntry Stream::pending_at(const ConsumerGroup& group, std::size_t position) const {
   const auto record = sorted_chunks::at(large_->names_, position);
   Reader name(record.name);

@@ -108,6 +108,9 @@ class Stream {
   // Positions for pending_at(), in the order of IDs.
   Span pending(const ConsumerGroup& group, IdRange range = {}) const;
   Span pending(const ConsumerGroup& group, const Consumer& consumer, IdRange range = {}) const;
+  // An upper limit of the consumer's pending entries, which is exact unless records are cold. Needs
+  // no cold data.
+  std::size_t max_pending(const ConsumerGroup& group, const Consumer& consumer) const;
   PendingEntry pending_at(const ConsumerGroup& group, std::size_t position) const;
   std::optional<PendingEntry> find_pending(const ConsumerGroup& group, StreamId id) const;
   void each_pending(const ConsumerGroup& group,
