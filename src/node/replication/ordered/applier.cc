@@ -10,9 +10,11 @@
 #include "base/mutant.h"
 #include "base/work.h"
 #include "kv/commands/lookups.h"
+#include "kv/commands/transaction_size.h"
 #include "kv/machine/evaluation/effects.h"
 #include "kv/machine/evaluation/redirect.h"
 #include "model/cluster/meta.h"
+#include "model/keys.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -24,9 +26,20 @@ constexpr std::size_t kApplyBytes = std::size_t{8} << 20;
 constexpr std::uint64_t kApplySteps = 2'000'000;  // and of scripts
 constexpr std::size_t kKeptReplyBytes = 4096;
 
-bool replies_directly(const Command& command) {
+// Whether it ends soon and has a short reply, as an HSET of one field does.
+bool is_brief_write(const Command& command, const kv::Table& table) {
+  constexpr std::size_t kMaxArguments = 4;                  // too few for XADD to trim its stream
+  constexpr std::size_t kMaxBytes = std::size_t{32} << 10;  // of an argument or a flat value
+  const auto is_short = [](ByteView arg) { return arg.size() <= kMaxBytes; };
+  return has_single_key(command) && cmd::spec_of(command).has(cmd::kFast) &&
+         command.args.size() <= kMaxArguments && std::ranges::all_of(command.args, is_short) &&
+         !kv::may_return_data(command) && table.strings_fit(1, kMaxBytes);
+}
+
+bool replies_directly(const Command& command, const kv::Table& table) {
   // The script engine of cluster version 5 never yields.
   return (command.op == Op::kSet && !command.has(kReturnOld)) || command.op == Op::kIncrBy ||
+         is_brief_write(command, table) ||
          (command.op != Op::kEffects && kv::holds_script(command));
 }
 
@@ -127,10 +140,11 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
   if (client != outbox().client()) {
     return no_reply_;
   }
+  const auto& table = deps_.state.machine->table();
   if ((command.op != Op::kSet || command.has(kReturnOld)) && deps_.state.id != kMetaPartition) {
-    kv::count_lookups(command, deps_.state.machine->table(), deps_.runtime.options().kv.lookups);
+    kv::count_lookups(command, table, deps_.runtime.options().kv.lookups);
   }
-  const bool direct = replies_directly(command);
+  const bool direct = replies_directly(command, table);
   if (!direct || deps_.worker.has_reads()) {
     reply_ahead(seq);
   }
