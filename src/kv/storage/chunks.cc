@@ -58,21 +58,6 @@ void release_unused_room(Chunks::Node& chunk) {
 
 }  // namespace
 
-Bytes chunk_key(std::uint64_t collection, std::uint32_t number) {
-  Bytes key(1, kChunkType);
-  put_big_endian(key, collection);
-  put_big_endian(key, number);
-  return key;
-}
-
-std::optional<ChunkPlace> place_of_chunk(ByteView key) {
-  if (key.size() != 1 + sizeof(std::uint64_t) + sizeof(std::uint32_t) || key[0] != kChunkType) {
-    return std::nullopt;
-  }
-  return ChunkPlace{big_endian<std::uint64_t>(key.substr(1)),
-                    big_endian<std::uint32_t>(key.substr(1 + sizeof(std::uint64_t)))};
-}
-
 std::uint64_t order_of(double score) {
   constexpr std::uint64_t kSign = std::uint64_t{1} << 63;
   const auto bits = std::bit_cast<std::uint64_t>(score + 0.0);  // there is no negative zero
@@ -559,29 +544,6 @@ void Chunks::write(Branch& branch, unsigned height, const Put& put,
     branch.sums.dirty = 0;
   }
   all.push_back(branch.number);
-}
-
-namespace {
-
-void add_numbers(const Chunks::Branch& branch, unsigned height, std::vector<std::uint32_t>& out) {
-  if (height > 0) {
-    for (const auto& each : branch.node->branches) {
-      add_numbers(each, height - 1, out);
-    }
-  } else if (branch.number != 0) {
-    out.push_back(branch.number);
-  }
-}
-
-}  // namespace
-
-void Chunks::add_rows(std::vector<std::uint32_t>& numbers) const {
-  if (gone_ != nullptr) {
-    numbers.insert(numbers.end(), gone_->begin(), gone_->end());
-  }
-  if (size() > 0) {
-    add_numbers(top_, height_, numbers);
-  }
 }
 
 }  // namespace kvorum::kv

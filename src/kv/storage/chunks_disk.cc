@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/big_endian.h"
 #include "base/check.h"
 #include "kv/storage/chunks.h"
 #include "kv/storage/stream.h"
@@ -34,7 +35,32 @@ void chill(Type type, Chunks::Branch& chunk) {
   chunk.sums.hot = chunk.node->bytes.size();
 }
 
+void add_numbers(const Chunks::Branch& branch, unsigned height, std::vector<std::uint32_t>& out) {
+  if (height > 0) {
+    for (const auto& each : branch.node->branches) {
+      add_numbers(each, height - 1, out);
+    }
+  } else if (branch.number != 0) {
+    out.push_back(branch.number);
+  }
+}
+
 }  // namespace
+
+Bytes chunk_key(std::uint64_t collection, std::uint32_t number) {
+  Bytes key(1, kChunkType);
+  put_big_endian(key, collection);
+  put_big_endian(key, number);
+  return key;
+}
+
+std::optional<ChunkPlace> place_of_chunk(ByteView key) {
+  if (key.size() != 1 + sizeof(std::uint64_t) + sizeof(std::uint32_t) || key[0] != kChunkType) {
+    return std::nullopt;
+  }
+  return ChunkPlace{big_endian<std::uint64_t>(key.substr(1)),
+                    big_endian<std::uint32_t>(key.substr(1 + sizeof(std::uint64_t)))};
+}
 
 Chunks::Branch Chunks::load(Type type, std::uint32_t number, ByteView elements, bool cold) {
   Branch chunk;
@@ -81,6 +107,15 @@ std::uint64_t Chunks::evict(std::uint64_t place, bool& any) {
     }
   });
   return place + passed;
+}
+
+void Chunks::add_rows(std::vector<std::uint32_t>& numbers) const {
+  if (gone_ != nullptr) {
+    numbers.insert(numbers.end(), gone_->begin(), gone_->end());
+  }
+  if (size() > 0) {
+    add_numbers(top_, height_, numbers);
+  }
 }
 
 // A busy stream or queue runs out of numbers within months. It then continues in the widest gap
