@@ -1,6 +1,7 @@
 #include "kv/storage/chunks.h"
 
 #include <bit>
+#include <boost/container/small_vector.hpp>
 #include <cstring>
 #include <utility>
 
@@ -231,8 +232,48 @@ void Chunks::erase(std::uint64_t place, std::uint64_t count) {
   }
 }
 
+// Of all sums, only the digests and the dirty bytes change.
+bool Chunks::overwrite(std::uint64_t place, ByteView element, ByteView expected) {
+  if (place >= size()) {
+    return false;
+  }
+  boost::container::small_vector<std::pair<Sums*, std::uint64_t>, 8> path;  // with places in each
+  Branch* chunk = &top_;
+  for (auto height = height_; height > 0; --height) {
+    path.emplace_back(&chunk->sums, place);
+    const auto child = child_of(*chunk, place + 1);
+    place -= child.preceding;
+    chunk = &own(*chunk).branches[child.at];
+  }
+  auto& sums = chunk->sums;
+  if (sums.cold != 0) {
+    return false;
+  }
+  const ByteView bytes = chunk->node->bytes;
+  const auto begin = chunk->node->index.skip(type_, bytes, 0, {0, place});
+  const auto old = bytes.substr(begin, decode_element(type_, bytes, begin).end - begin);
+  if (old.size() != element.size() || (!expected.empty() && old != expected) ||
+      (place == 0 && first_order(type_, element) != sums.first)) {
+    return false;
+  }
+  const auto difference = checksum(element) - (sums.elements == 1 ? sums.digest : checksum(old));
+  const auto dirtied = sums.bytes - sums.dirty;
+  path.emplace_back(&sums, place);
+  for (const auto& [outer, at] : path) {
+    outer->digest += weight_of(at) * difference;
+    outer->dirty += dirtied;
+  }
+  Node& node = own(*chunk);
+  element.copy(node.bytes.data() + begin, element.size());
+  node.index.update(type_, place, true, element);
+  chunk->dirty = chunk->used = true;
+  work::charge(work::kKeyChangeNs);
+  work::charge_bytes(element.size());
+  return true;
+}
+
 void Chunks::replace(std::uint64_t place, ByteView element) {
-  if (!has(place)) {
+  if (!has(place) || overwrite(place, element)) {
     return;
   }
   Edit change;

@@ -175,6 +175,10 @@ class Chunks {
   void push_back(ByteView element) { push(element, false); }
   void erase(std::uint64_t place, std::uint64_t count);
   void replace(std::uint64_t place, ByteView element);
+  // The shortcut of replace() for an element of the same size in a chunk that is in memory. Returns
+  // false, and changes no element, if it does not apply, or if `expected` is given and is not
+  // there.
+  bool overwrite(std::uint64_t place, ByteView element, ByteView expected = {});
 
   // Those of another collection: as if new to the disk. None may be cold.
   void move_to(std::uint64_t collection);
@@ -227,6 +231,8 @@ class Chunks {
   static Child child_of(const Branch& fork, std::uint64_t count);
   // Only the count, the digest and the power. `element` may be empty.
   static Sums sums_of_element(ByteView element);
+  // What the checksum of the element at this place is multiplied with in a digest.
+  static std::uint64_t weight_of(std::uint64_t place);
   static std::uint64_t first_order(Type type, ByteView elements);
   static Sums total(const std::vector<Branch>& branches);
   void sum_up_fork(Branch& fork) const;

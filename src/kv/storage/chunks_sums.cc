@@ -82,6 +82,8 @@ Chunks::Sums Chunks::sums_of_element(ByteView element) {
                          : Sums{.elements = 1, .digest = checksum(element), .power = kFactor};
 }
 
+std::uint64_t Chunks::weight_of(std::uint64_t place) { return factor_power(place); }
+
 std::uint64_t Chunks::first_order(Type type, ByteView elements) {
   if (elements.empty() || is_sequence(type)) {
     return 0;

@@ -298,20 +298,23 @@ void Large::set_value(const Element& element, ByteView value) {
 }
 
 void Large::set_score(const Element& element, double score) {
-  check_found_member(names_, element);
-  // Both are copies, because the changes below invalidate the element's name.
+  // These are copies, because the changes below invalidate the element's name.
   const PackedElement scored(type_, {element.name, {}, score});
   const PackedElement named(kScoreIndexChunk, {element.name, packed_score(score)});
+  const PackedElement found(kScoreIndexChunk, {element.name, packed_score(element.score)});
   const auto from = rank(element);
   auto to = place_of(score, element.name);
   to -= to > from ? 1 : 0;
+  if (!names_.overwrite(element.begin, named.bytes(), found.bytes())) {
+    check_found_member(names_, element);
+    names_.replace(element.begin, named.bytes());
+  }
   if (to == from) {
     order_.replace(from, scored.bytes());
   } else {
     order_.erase(from, 1);
     order_.insert(to, scored.bytes());
   }
-  names_.replace(element.begin, named.bytes());
 }
 
 void Large::erase(const Element& element) {

@@ -92,6 +92,31 @@ TEST(ChunksTest, AreLikeAVector) {
   }
 }
 
+TEST(ChunksTest, OverwritingAnElementChangesOneChunkAndNoCopy) {
+  const ChunkRoom room{.most = 64};
+  std::vector<Bytes> model(3000, "old");
+  Chunks chunks(room, Type::kList, 1, 1);
+  chunks.insert(0, packed(model));
+  std::vector<std::uint32_t> numbers;
+  chunks.write([](std::uint32_t, const auto&) {}, [](std::uint32_t) {}, numbers);
+  const auto copy = chunks;
+  EXPECT_FALSE(chunks.overwrite(1234, packed({"longer"})));
+  EXPECT_FALSE(chunks.overwrite(1234, packed({"new"}), packed({"odd"})));
+  EXPECT_EQ(chunks.sums().dirty, 0U);
+
+  EXPECT_TRUE(chunks.overwrite(1234, packed({"odd"}), packed({"old"})));
+  EXPECT_TRUE(chunks.overwrite(1234, packed({"new"})));
+  model[1234] = "new";
+  Chunks again(room, Type::kList, 2, 1);
+  again.insert(0, packed(model));
+  EXPECT_EQ(chunks.sums().digest, again.sums().digest);
+  EXPECT_EQ(chunks.sums().dirty, chunks.part(1234).bytes.size());
+  EXPECT_FALSE(copy.part(1234).bytes.contains("new"));
+  int written = 0;
+  chunks.write([&](std::uint32_t, const auto&) { ++written; }, [](std::uint32_t) {}, numbers);
+  EXPECT_EQ(written, 1);
+}
+
 // Its name sorts by `number`.
 Bytes stream_element(int number, std::size_t value_bytes) {
   Bytes bytes;
