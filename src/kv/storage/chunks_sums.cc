@@ -43,14 +43,17 @@ static_assert(kInverseFactor * kFactor == 1);
 // Only the count, the digest and the power.
 Chunks::Sums sums_of(Type type, ByteView elements) {
   work::charge_bytes(elements.size());
-  Chunks::Sums sums;
-  for (std::size_t at = 0; at < elements.size();) {
-    const auto end = decode_element(type, elements, at).end;
-    sums.digest += sums.power * checksum({elements.data() + at, end - at});
-    sums.power *= kFactor;
-    ++sums.elements;
-    at = end;
-  }
+  const auto sums = with_element_format(type, [elements](auto format) {
+    std::uint64_t count = 0;
+    std::uint64_t digest = 0;
+    std::uint64_t power = 1;
+    for (std::size_t at = 0; at < elements.size(); ++count, power *= kFactor) {
+      const auto end = decode_element(format, elements, at).end;
+      digest += power * checksum({elements.data() + at, end - at});
+      at = end;
+    }
+    return Chunks::Sums{.elements = count, .digest = digest, .power = power};
+  });
   work::charge(kElementDecodeNs * static_cast<std::int64_t>(sums.elements));
   return sums;
 }

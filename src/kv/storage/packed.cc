@@ -40,15 +40,6 @@ void write_short_element(char* to, Type type, const Element& element) {
   }
 }
 
-// A loop for each format, so that it does not test the type for every element.
-template <Type type>
-std::size_t skip_in_format(ByteView elements, std::size_t offset, std::size_t count) {
-  for (; count > 0 && offset < elements.size(); --count) {
-    offset = decode_element(type, elements, offset).end;
-  }
-  return offset;
-}
-
 }  // namespace
 
 void on_damaged_element() { CHECK(false, "a collection's bytes are damaged"); }
@@ -63,9 +54,13 @@ ByteView read_long_piece(const char* at, const char* end) {
 }
 
 std::size_t skip_elements(Type type, ByteView elements, std::size_t offset, std::size_t count) {
-  const auto end = has_scores(type)   ? skip_in_format<Type::kZset>(elements, offset, count)
-                   : has_values(type) ? skip_in_format<Type::kHash>(elements, offset, count)
-                                      : skip_in_format<Type::kList>(elements, offset, count);
+  const auto end = with_element_format(type, [=](auto format) {
+    auto at = offset;
+    for (auto left = count; left > 0 && at < elements.size(); --left) {
+      at = decode_element(format, elements, at).end;
+    }
+    return at;
+  });
   work::charge_bytes(end - offset);
   return end;
 }
@@ -142,14 +137,21 @@ std::optional<Element> Elements::find(ByteView name) const {
   if (large_ != nullptr) {
     return large_->find(name);
   }
-  for (auto at = kHeadBytes; at < bytes_.size();) {
-    auto element = read_element(type_, bytes_, at);
-    if (same_bytes(element.name, name)) {
-      return element;
+  const auto [offset, skipped] = with_element_format(type_, [bytes = bytes_, name](auto format) {
+    auto at = kHeadBytes;
+    std::int64_t count = 0;
+    for (; at < bytes.size(); ++count) {
+      const auto element = decode_element(format, bytes, at);
+      if (same_bytes(element.name, name)) {
+        break;
+      }
+      at = element.end;
     }
-    at = element.end;
-  }
-  return std::nullopt;
+    return std::pair(at, count);
+  });
+  work::charge(kElementDecodeNs * skipped);
+  work::charge_bytes(offset - kHeadBytes);
+  return offset < bytes_.size() ? std::optional(read_element(type_, bytes_, offset)) : std::nullopt;
 }
 
 void Packed::assign(ByteView bytes) {

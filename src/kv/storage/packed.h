@@ -12,6 +12,7 @@
 #include <cstring>
 #include <iterator>
 #include <optional>
+#include <type_traits>
 
 #include "base/bytes.h"
 #include "base/codec.h"
@@ -72,6 +73,14 @@ ByteView read_long_piece(const char* at, const char* end);
   auto element = decode_element(type, elements, at);
   work::charge(kElementDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
   return element;
+}
+// Calls loop(format) with a constant of the type's format, so that a loop over elements does not
+// test the type for each of them.
+template <class Loop>
+auto with_element_format(Type type, const Loop& loop) {
+  return has_scores(type)   ? loop(std::integral_constant<Type, Type::kZset>())
+         : has_values(type) ? loop(std::integral_constant<Type, Type::kHash>())
+                            : loop(std::integral_constant<Type, Type::kList>());
 }
 // The offset after `count` elements from `offset` on, or the end if there are fewer.
 std::size_t skip_elements(Type type, ByteView elements, std::size_t offset, std::size_t count);
