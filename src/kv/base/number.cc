@@ -58,7 +58,9 @@ std::optional<long double> parse_float(ByteView text) {
 
 std::optional<double> parse_double(ByteView text) {
   work::charge(work::kElementNs);
-  if (const auto integer = parse_integer(text)) {
+  // Leading zeros are allowed, and "-0" keeps its sign.
+  if (const auto integer = parse_number<std::int64_t>(text);
+      integer && (*integer != 0 || text.front() != '-')) {
     return static_cast<double>(*integer);  // rounds as strtod() does
   }
   // from_chars() is faster and rounds in the same way, but accepts fewer notations.
