@@ -198,11 +198,17 @@ void Machine::State::prefetch_elements(std::span<const Command> commands) const 
   };
   boost::container::static_vector<std::pair<const Large*, const Command*>, Table::kPrefetchKeys>
       scored;
+  std::optional<std::uint64_t> key_hash;  // of the last lookup; a collision only wastes a prefetch
+  const Large* large = nullptr;
   for (std::size_t i = 0; i < commands.size(); ++i) {
     const auto& args = commands[i].args;
-    auto* const link =
-        commands[i].op == Op::kCall && args.size() > 1 ? table.rows().find(first_keys[i]) : nullptr;
-    const auto* const large = link != nullptr && !(*link)->gone() ? table.large(**link) : nullptr;
+    if (commands[i].op != Op::kCall || args.size() < 2) {
+      continue;
+    }
+    if (std::exchange(key_hash, first_keys[i].hash) != first_keys[i].hash) {
+      auto* const link = table.rows().find(first_keys[i]);
+      large = link != nullptr && !(*link)->gone() ? table.large(**link) : nullptr;
+    }
     if (large == nullptr || is_sequence(large->type()) || has_stream_layout(large->type())) {
       continue;
     }
