@@ -182,6 +182,9 @@ std::size_t Table::awaiting_free() const {
 }
 
 bool Table::free_some(std::size_t count) {
+  if (detached_.empty() && dropped_.empty() && loose_.empty()) {
+    return false;  // as before most writes of scripts and transactions
+  }
   release_detached(count);
   while (count > 0 && !dropped_.empty()) {
     auto& larges = dropped_.back();
