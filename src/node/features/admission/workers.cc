@@ -30,11 +30,15 @@ bool may_remove_job(const Command& write, const Partition* replica) {
     return spec.behavior.frees == cmd::Frees::kYes &&
            (spec.group == cmd::Group::kList || spec.group == cmd::Group::kZset);
   }
+  if (replica == nullptr ||
+      (!replica->is_locked() && replica->machine().table().sorted_sets_and_streams() == 0)) {
+    return false;
+  }
   std::size_t keys = 0;
   ByteView only_key;
   each_key(write, [&](ByteView key) { ++keys, only_key = key; });
-  if (keys != 1 || replica == nullptr || replica->is_locked()) {
-    return keys == 1 && replica != nullptr;
+  if (keys != 1 || replica->is_locked()) {
+    return keys == 1;
   }
   const auto* const row = replica->machine().table().find(only_key);
   return row != nullptr && row->type() == kv::Type::kZset;
