@@ -22,9 +22,15 @@ COLLECTIONS = ("-t incr", "-t hset", "-t sadd", "-t zadd", "hget myhash element:
                "hset user:__rand_int__ name value", "hgetall user:__rand_int__",
                "zrange myzset 0 9 withscores", "expire counter:__rand_int__ 600")
 ORDERED = ("-t lpush", "lrange mylist 0 9", "-t rpop", "xadd events maxlen ~ 1000 * field value",
-           "publish news message", f"eval {shlex.quote(LIMITER)} 1 rate:__rand_int__")
+           "publish news message", f"eval {shlex.quote(LIMITER)} 1 rate:__rand_int__",
+           "pfadd visitors __rand_int__", "pfadd page:__rand_int__ visitor", "pfcount visitors")
+# These options replace those of run_loads().
+LONG_VALUES = tuple(f"-d {size} -r {keys} -n {2 * keys} -c 8 -t set,get"
+                    for size, keys in ((1024, 5000), (16384, 1000), (262144, 100)))
 # Each keyspace's options, and its loads.
-KEYSPACES = {"ordered": STRINGS + COLLECTIONS + ORDERED, "leaderless": STRINGS,
+KEYSPACES = {"ordered": STRINGS + COLLECTIONS + ORDERED + LONG_VALUES,
+             "ordered partitions=16 scope=partition": STRINGS + COLLECTIONS[:1],
+             "leaderless": STRINGS + LONG_VALUES[:2],
              "leaderless w=2 r=2": STRINGS[:2],
              "leaderless conflict=merge": STRINGS[:2] + COLLECTIONS[:4]}
 # Pipeline depths, and the requests of each load. The first two loads, SET and GET, get more.
@@ -48,7 +54,7 @@ def train(port: int, database: int, options: str, loads: tuple[str, ...]) -> Non
         node.ask("SELECT", name)
         wait_for(lambda: node.ask("SET", "ready", 1), "a write")
         where = node.ask("KV.WHERE", "ready")
-    leader = int(where[where.index("leader") + 1]) if options == "ordered" else 1
+    leader = int(where[where.index("leader") + 1]) if options.startswith("ordered") else 1
     run_loads(port + leader - 1, database, loads)
     run_loads(port + leader % 3, database, loads[:2])
 
