@@ -18,6 +18,7 @@ from interface_clients import Action, Client, Http, Memcached, Resp
 from redis_cluster_harness import PartitionedCluster
 
 HTTP_OFFSET, MEMCACHED_OFFSET = 2000, 3000
+LEADER = 1  # of all partitions
 VALUE_BYTES = 64
 KEYS_PER_COMMAND = 100
 Cases = Iterator[tuple[str, Action]]
@@ -35,16 +36,17 @@ class Setting(contextlib.ExitStack):
         self.size = size
         self.keys = [key(number) for number in range(size)]
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
-        leader = cluster.leader()
-        self.port = cluster.port(leader)
+        self.cluster = cluster
+        cluster.lead(LEADER)
+        self.port = cluster.port(LEADER)
         self.resp, self.leaderless = Resp(self.connect(self.port)), Resp(self.connect(self.port))
         self.leaderless.connection.ask("SELECT", "fast")
         self.leaderless.connection.ask("KV.LEVEL", "quorum")
         self.memcached = Memcached(self.connect(self.port + MEMCACHED_OFFSET))
         web = self.connect(self.port + HTTP_OFFSET)
         self.ordered_resp = {"RESP": self.resp,
-                             "RESP at a follower": Resp(self.connect(cluster.port(leader % 3 + 1))),
-                             "Cluster port": Resp(self.connect(cluster.cluster_port(leader)))}
+                             "RESP at a follower": Resp(self.connect(cluster.port(LEADER + 1))),
+                             "Cluster port": Resp(self.connect(cluster.cluster_port(LEADER)))}
         self.listing: dict[str, Resp | Http] = {
             **self.ordered_resp, "HTTP": Http(web, "keyspace=main"),
             "RESP, leaderless": self.leaderless,
@@ -223,10 +225,15 @@ def scenario(at: Setting) -> Cases:
 class Feature(NamedTuple):
     cases: Callable[[Setting], Cases]
     uses_nodes: bool = True
+    is_constant: bool = False  # its cost must not grow with the size
+    is_chain: bool = False  # an action needs the result of an earlier one
+    rows_are_alike: bool = True  # all its interfaces do the same work
+    allows_feed: bool = True  # which idle watchers need
 
 
-FEATURES = {"write": Feature(write), "read": Feature(read), "delete": Feature(delete),
-            "increment": Feature(increment), "large-value": Feature(large_value),
-            "list": Feature(list_keys), "hash": Feature(read_hash), "copy": Feature(copy),
-            "check": Feature(check, uses_nodes=False),
-            "scenario": Feature(scenario, uses_nodes=False)}
+INTERFACE_FEATURES = {
+    "write": Feature(write), "read": Feature(read), "delete": Feature(delete),
+    "increment": Feature(increment), "large-value": Feature(large_value),
+    "list": Feature(list_keys), "hash": Feature(read_hash),
+    "copy": Feature(copy, is_chain=True, allows_feed=False),  # an export refuses it
+    "check": Feature(check, uses_nodes=False), "scenario": Feature(scenario, uses_nodes=False)}

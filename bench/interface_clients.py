@@ -67,6 +67,23 @@ class Resp(Client):
                 return count
 
 
+class AnyReply(Resp):
+    """Accepts nil and 0, too."""
+
+    def read(self) -> Any:
+        if isinstance(reply := self.connection.read(), RespError):
+            raise SystemExit(f"unexpected RESP reply: {reply}")
+        return reply
+
+
+def read_http_response(connection: Connection) -> tuple[bytes, bytes]:
+    head = b""
+    while (line := connection.file.readline()).strip():
+        head += line
+    length = re.search(rb"(?i)\ncontent-length: (\d+)", head)
+    return head, connection.file.read(int(length[1])) if length else b""
+
+
 class Http(Client):
     def __init__(self, connection: Connection, query: str) -> None:
         super().__init__(connection)
@@ -86,11 +103,7 @@ class Http(Client):
         return self.request("DELETE", f"/{key}")
 
     def read(self) -> Any:
-        head = b""
-        while (line := self.connection.file.readline()).strip():
-            head += line
-        length = re.search(rb"(?i)\ncontent-length: (\d+)", head)
-        body = self.connection.file.read(int(length[1])) if length else b""
+        head, body = read_http_response(self.connection)
         if not head.startswith(b"HTTP/1.1 2"):
             raise SystemExit(f"unexpected HTTP response: {head + body!r}")
         return body
