@@ -64,11 +64,14 @@ void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Op
     const auto subcommand = check_subcommand(args, kForms);
     subcommand ? reply.array(0) : reply.error(subcommand.error());
   });
-  // The first three took effect when they were dispatched, and the others have an effect only on
+  handlers.on_passive_reply(Handler::kUnwatch, [](Session& session, Args, ReplyWriter& reply) {
+    session.transaction.forget_watched();
+    reply.status("OK");
+  });
+  // The first two took effect when they were dispatched, and the others have an effect only on
   // the Cluster port. Only the EXEC of an empty transaction gets here.
   const auto reply_ok = [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); };
   handlers.on_passive_reply(Handler::kDiscard, reply_ok);
-  handlers.on_passive_reply(Handler::kUnwatch, reply_ok);
   for (const auto setting :
        {Handler::kMulti, Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
     handlers.on_reply(setting, reply_ok);

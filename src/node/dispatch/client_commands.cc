@@ -128,6 +128,7 @@ void ClientCommands::bind(Handlers& handlers) {
 
 void ClientCommands::reset(Session& session, Args, ReplyWriter& reply) {
   reset_settings(session);
+  session.transaction.forget_watched();
   logins_.reset(session);
   sessions_.connections().set_protocol(session.id, 2);
   sessions_.connections().mute(session.id, 0);

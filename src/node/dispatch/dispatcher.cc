@@ -325,7 +325,7 @@ Result<void> Dispatcher::admit_command(Session& session, const Invocation& call,
   const auto handler = parsed->handler;
   const auto& transaction = session.transaction;
   if (handler == Handler::kKvOnce ||
-      (handler == Handler::kExec && (transaction.count > 0 || !transaction.watched.empty()))) {
+      (handler == Handler::kExec && (transaction.count > 0 || transaction.is_watching()))) {
     const bool executes = transaction.is_open();
     auto command = handler == Handler::kExec ? deps_.transactions.finish(session, false)
                                              : deps_.once.build(session, args);
@@ -384,10 +384,12 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command,
     pending.charge.set(std::max(pending.charge.bytes(), request_bytes(command)));
   }
   pending.is_once = is_once(command.op);
+  if (command.op == Op::kWatch) {
+    session.transaction.watching = Transaction::Watching::kYes;
+  }
   // A library that is replaced can change the flags of the functions that are called behind it.
-  pending.setting = command.op == Op::kWatch ||
-                    (session.door == Door::kCluster && command.op == Op::kLoadLibrary &&
-                     (*request)->kind == Request::Kind::kMetadataChange);
+  pending.setting = session.door == Door::kCluster && command.op == Op::kLoadLibrary &&
+                    (*request)->kind == Request::Kind::kMetadataChange;
   session.settings += pending.setting ? 1 : 0;
   submit(session, command, std::move(*request), pending);
   return {};
@@ -496,10 +498,11 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
       session.door == Door::kCluster &&
       (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads);
   const bool changes_exemption = handler == Handler::kClient && same_word(args[1], "IMPORT-SOURCE");
-  // What a watching connection learns before MULTI decides what its EXEC does.
+  // The replies to WATCH and UNWATCH decide the conditions that EXEC carries.
+  const bool awaits_conditions =
+      handler == Handler::kMulti && session.transaction.watching != Transaction::Watching::kNo;
   pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) || changes_policy ||
-                    changes_redirects || changes_exemption ||
-                    (handler == Handler::kMulti && !session.transaction.watched.empty());
+                    changes_redirects || changes_exemption || awaits_conditions;
   if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");
   }

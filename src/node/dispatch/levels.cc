@@ -23,7 +23,7 @@ constexpr Level kLinearizableLevel;
 // Whether a policy may only strengthen the read. An application expects these to see current data
 // even among keys that it otherwise reads as a cache.
 bool resists_weakening(const Session& session, const Command& command) {
-  return !session.transaction.watched.empty() || command.op == Op::kWatch ||
+  return session.transaction.is_watching() || command.op == Op::kWatch ||
          is_transaction(command.op) || is_script(command) || may_block(command);
 }
 
@@ -133,7 +133,7 @@ Result<void> Levels::apply(const Session& session, const Keyspace& keyspace,
 
 bool Levels::weaken_plain(const Session& session, const Keyspace& keyspace, Choice choice,
                           bool write, Terms& terms) const {
-  if (!session.transaction.watched.empty()) {
+  if (session.transaction.is_watching()) {
     return false;
   }
   const auto met = provide(keyspace, choice, write);

@@ -305,7 +305,9 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
     return std::unexpected(std::move(admitted.error()));
   }
   if (command.op == Op::kWatch) {
-    return deps_.quarantine.replicas(keyspace, only)
+    const auto spread = spread_of(keyspace, command).value_or(KeySpread());
+    const PartitionId of_keys[] = {keyspace.partition_of(spread.slot.value_or(Slot()))};
+    return deps_.quarantine.replicas(keyspace, spread.crosses ? only : std::span(of_keys))
         .transform([&](PartitionScope&& covered) -> RequestPtr {
           terms.partition = covered.all().front()->id();
           return std::make_unique<WatchRequest>(deps_.ordered_reads, terms, std::move(covered));

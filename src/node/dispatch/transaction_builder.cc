@@ -237,7 +237,8 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
     return fail(ErrorCode::kGeneric, "EXEC without MULTI");
   }
   executed_.release_charges();  // the request is charged instead
-  if (executed_.state == Transaction::State::kRefused) {
+  const bool has_failed_watch = executed_.is_watching() && executed_.watched.empty();
+  if (executed_.state == Transaction::State::kRefused || has_failed_watch) {
     return fail(ErrorCode::kExecAbort);
   }
   if (logged && executed_.walks) {

@@ -313,8 +313,8 @@ void Pipeline::reroute(Session& session, Pending& pending) {
   } else {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));
     session.blocked_before = {};
-    if (pending.setting) {  // the EXEC behind a refused WATCH would run unguarded
-      sessions_.cut(session);
+    if (pending.row != nullptr && pending.row->op == Op::kWatch) {
+      sessions_.cut(session);  // the EXEC behind it would run unguarded
     }
   }
 }

@@ -58,8 +58,9 @@ Result<void> begin_or_end(Transaction& transaction, Handler handler) {
       std::exchange(transaction, {});  // an assignment would keep the buffer of its commands
       return {};
     case Handler::kUnwatch:
-      std::vector<Watched>().swap(transaction.watched);
-      transaction.watched_charge = {};
+      if (transaction.is_watching()) {
+        transaction.watching = Transaction::Watching::kEnded;
+      }
       return {};
     default:
       return {};

@@ -40,8 +40,11 @@ struct SentScripts {
 
 struct Transaction {
   enum class State : std::uint8_t { kNone, kOpen, kRefused };  // kRefused: EXEC will do nothing
+  // As of the last parsed command. WATCH and UNWATCH change `watched` only when they reply.
+  enum class Watching : std::uint8_t { kNo, kYes, kEnded };
 
   State state = State::kNone;
+  Watching watching = Watching::kNo;
   bool writes = false;
   bool walks = false;                     // its replies depend on where rows lie in memory
   std::int64_t count = 0;                 // of its commands
@@ -58,6 +61,12 @@ struct Transaction {
   std::unique_ptr<SentScripts> sent_scripts;
 
   bool is_open() const { return state != State::kNone; }
+  bool is_watching() const { return watching == Watching::kYes; }
+  // For the reply to UNWATCH or RESET.
+  void forget_watched() {
+    std::vector<Watched>().swap(watched);
+    watched_charge = {};
+  }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }
   void release_charges() {
     commands_charge = {};
@@ -77,7 +86,7 @@ std::optional<Slot> slot_of_any_key(const Command& command);
 // transaction; empty: of a part.
 ByteView transaction_word(const Invocation& call);
 
-// What MULTI, EXEC of nothing, DISCARD, RESET and UNWATCH do.
+// What MULTI, EXEC of nothing, DISCARD, RESET and UNWATCH do when they are parsed.
 Result<void> begin_or_end(Transaction& transaction, Handler handler);
 
 }  // namespace kvorum::node

@@ -74,7 +74,7 @@ ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, Request
 bool ForwardedRequest::suits_local_lane(const Session& connection, const Terms& terms,
                                         bool is_read) {
   // That level promises the connection's order across partitions.
-  return !connection.pubsub.tracking.on && connection.transaction.watched.empty() &&
+  return !connection.pubsub.tracking.on && !connection.transaction.is_watching() &&
          !(is_read && terms.met.kind == LevelKind::kSequential);
 }
 

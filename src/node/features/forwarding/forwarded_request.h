@@ -88,8 +88,8 @@ class ForwardedRequest final : public DataRequest {
 
  private:
   bool is_pipelined() const {
-    return form_ != Form::kBlocking && form_ != Form::kEverywhere && op_ != Op::kWatch &&
-           !may_redirect;
+    return form_ != Form::kBlocking && form_ != Form::kEverywhere &&
+           (op_ != Op::kWatch || form_ == Form::kSingle) && !may_redirect;
   }
   // For Session::started_in, where it differs from every real partition.
   PartitionId pipeline_id(const Session& session) const;

@@ -326,7 +326,8 @@ std::size_t OrderedWrite::count_reads_ahead(Session& session) {
     const auto& task = read->task();
     const bool is_unknown = task != nullptr && task->holds_script && !task->is_done() &&
                             target_.worker().memory().is_limited();
-    ahead.owed = 1 + (is_unknown ? kOwedBytes : read_reply_bytes(target_, *read));
+    ahead.owed =
+        1 + (is_unknown || read->is_watch() ? kOwedBytes : read_reply_bytes(target_, *read));
     session.owed += ahead.owed;
   }
   return session.owed;

@@ -182,7 +182,7 @@ void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
   std::size_t writes = 0;
   for (std::size_t i = 0; session != nullptr && i < session->started; ++i) {
     if (const auto* read = session->queue[i].as<OrderedRead>()) {
-      if (read->task() == nullptr) {
+      if (read->task() == nullptr && !read->is_watch()) {
         visit(read->command(), writes);
       }
     } else if (!session->queue[i].is_answered()) {

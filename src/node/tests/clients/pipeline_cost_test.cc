@@ -42,6 +42,7 @@ const std::array kKinds = {
     Kind{"shared write", kAll, {"SET s{1} v"}},
     Kind{"session", kLeaderless, {"KV.AT session SET k{0} v"}, true},
     Kind{"transaction", Spaces(kOrdered | kMerge), {"MULTI", "INCR k{0}", "EXEC"}},
+    Kind{"watch", kOrdered, {"WATCH k{0}"}},
     Kind{"script", kOrdered, {"EVAL return(redis.call('incr',KEYS[1])) 1 k{0}"}},
     Kind{"pop", kOrdered, {"BLPOP jobs 0"}},
     Kind{"listing", kAll, {"KEYS none"}},
@@ -69,6 +70,9 @@ const std::array kWaits = {
     Wait{{"node"}, {}, kAll, "it may report or change what the commands around it do"},
     Wait{{"subscribe", "unsubscribe"}, kData, kAll, "in RESP2, it decides what is allowed next"},
     Wait{{"subscribe", "unsubscribe"}, {"publish"}, kAll, "the same"},
+    Wait{{"subscribe", "unsubscribe", "pop"}, {"watch"}, kOrdered, "as for other reads"},
+    Wait{{"watch"}, {"write", "script", "publish"}, kOrdered, "WATCH cannot run inside an entry"},
+    Wait{{"watch"}, {"transaction"}, kOrdered, "EXEC carries the versions that WATCH has found"},
     Wait{{"listing"}, {}, kAll, "it takes several iterations, and must see no later write"},
     Wait{{"pop"}, kData, kOrdered, "only its commit shows whether it blocks what is behind it"},
     Wait{{"pop"}, {"passive", "publish", "subscribe", "unsubscribe"}, kOrdered, "the same"},
@@ -124,6 +128,9 @@ class PipelineCost : public PlacementFixture, public testing::WithParamInterface
     choose_nodes();
     // Reads wait while a leaderless replica prepares its first write.
     ASSERT_EQ(TestClient(*cluster, origin_, keyspace_).ask("SET first v"), "OK");
+    if ((site.space & kOrdered) != 0) {  // a partition's first WATCH needs an entry
+      ASSERT_EQ(TestClient(*cluster, origin_, keyspace_).ask("WATCH first"), "OK");
+    }
     ASSERT_THAT(TestClient(*cluster, origin_ % 4 + 1, "0").ask("SUBSCRIBE news"),
                 testing::HasSubstr("subscribe"));
   }

@@ -70,6 +70,53 @@ TEST_F(PipelineOrder, PassiveCommandsOutlastTheWritesAroundThem) {
               ElementsAre(StartsWith("-"), "PONG", StartsWith("-"), StartsWith("-"), "PONG"));
 }
 
+TEST_F(PipelineOrder, WatchesAndTheirTransactionTakeTwoRoundTrips) {
+  delay_all();
+  cluster->run_for(3s);
+  auto user = at(leader(1));
+  ASSERT_THAT(user.packet({"WATCH b", "UNWATCH"}), ElementsAre("OK", "OK"));
+  std::vector<std::string> lines;
+  for (int i = 0; i < 20; ++i) {
+    lines.push_back(fmt::format("WATCH {{b}}{}", i));
+    lines.push_back(fmt::format("GET {{b}}{}", i));
+  }
+  lines.insert(lines.end(), {"MULTI", "SET b 1", "EXEC"});
+  const auto began = cluster->now().mono;
+  EXPECT_EQ(user.packet(lines).back(), "[OK]");
+  EXPECT_EQ((cluster->now().mono - began) / 100ms, 2);
+}
+
+TEST_F(PipelineOrder, APipelinedWatchSeesOnlyLaterChanges) {
+  const std::vector<std::pair<std::vector<std::string>, std::string>> cases = {
+      {{"SET b 1", "WATCH b"}, "[OK]"},
+      {{"SET b 1", "DEL b", "WATCH b", "SET {b}2 1"}, "[OK]"},
+      {{"DEL b", "WATCH b", "SET b 1", "DEL b"}, "nil"},
+      {{"WATCH b", "GET b", "PING", "SET b 2"}, "nil"},
+      {{"WATCH {b}2", "WATCH b", "SET b 3"}, "nil"},
+      {{"WATCH b", "UNWATCH", "SET b 4"}, "[OK]"},
+      {{"WATCH b", "RESET", "SET b 5"}, "[OK]"},
+      {{"SET b 6", "UNWATCH", "WATCH b", "SET b 7"}, "nil"},
+      {{"WATCH b", "UNWATCH", "WATCH {b}2", "SET b 8"}, "[OK]"},
+      {{"WATCH b", "UNWATCH", "WATCH {b}2", "SET {b}2 9"}, "nil"}};
+  for (const auto node : nodes) {
+    auto user = at(node);
+    for (auto [lines, expected] : cases) {
+      lines.insert(lines.end(), {"MULTI", "SET {b}3 1", "EXEC"});
+      EXPECT_EQ(user.packet(lines).back(), expected) << testing::PrintToString(lines);
+    }
+  }
+}
+
+TEST_F(PipelineOrder, AWatchBehindAWriteThatTimesOutAbortsExec) {
+  auto user = at(2);
+  cluster->isolate(2);
+  EXPECT_THAT(user.packet({"SET b 1", "WATCH b", "WATCH {b}2"}),
+              ElementsAre(StartsWith("-"), StartsWith("-NOLEADER"), StartsWith("-NOLEADER")));
+  cluster->heal();
+  cluster->run_for(5s);
+  EXPECT_EQ(user.packet({"MULTI", "SET {b}3 1", "EXEC"}).back(), "nil");
+}
+
 TEST_F(PipelineOrder, NoWriteStartsBehindLongEchoesThatTheClientDoesNotRead) {
   auto writer = at(2);
   writer.send("SET b 1");

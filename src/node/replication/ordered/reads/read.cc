@@ -84,7 +84,7 @@ bool OrderedRead::reply_at_once(Session& session, const Command& command) {
                      (may_have_long_strings(target_) && returns_long_string(target_, command)) ||
                      !fetch_values(session, command) || !has_memory(session, command) ||
                      (target_.has_deadlines() && sees_expired(command));
-  if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
+  if (waits && !(KVORUM_MUTANT(kOverrunOrder) && !is_watch() && !target_.is_locked())) {
     return false;
   }
   if (SavedKey::can_hold(command)) {
@@ -129,7 +129,7 @@ void OrderedRead::prepare(Session& session, const Command& command) {
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
-  } else if (!everywhere()) {
+  } else if (!everywhere() && !is_watch()) {
     target_.cold().prefetch(command);
     const bool ranges = session.up_to_write == 0 && is_short_range(target_, command);
     short_at_ = ranges ? target_.machine().applied() : Index();
@@ -196,9 +196,7 @@ void OrderedRead::restart_rounds(Session& session) {
 }
 
 bool OrderedRead::ready(Session& session) {
-  if (session.saw_newer_in && session.saw_newer_in != partition) {
-    restart_rounds(session);
-  }
+  restart_outdated_rounds(session);
   if (!is_new_enough() || !await_expiry(session)) {
     return leave_queue();
   }
@@ -338,7 +336,7 @@ bool OrderedRead::is_new_enough() const {
 
 bool OrderedRead::waits_for_nothing(const Session& session) {
   const auto& met = terms_.met;
-  if (everywhere() || met.kind == LevelKind::kLinearizable) {
+  if (everywhere() || met.kind == LevelKind::kLinearizable || is_watch()) {
     return false;
   }
   auto& target = target_;

@@ -76,7 +76,7 @@ class OrderedRead : public DataRequest {
     return partition &&
            (partition == session.started_in || (session.only_reads && is_linearizable(terms_.met)));
   }
-  bool needs_new_route() const final { return kind == kKind && !target_.serves(); }
+  bool needs_new_route() const final { return !is_watch() && !target_.serves(); }
   Result<void> start(Session& session, const Command& command) final;
   bool ready(Session& session) override;
   void reply(Session& session) final;
@@ -96,8 +96,11 @@ class OrderedRead : public DataRequest {
 
   // Only once it has started. The result borrows from the request.
   Command command() const;
-  // Whether the write ahead of it stands in for a ReadIndex round.
-  bool is_behind_write() const { return behind_write_; }
+  // Deletions are recorded by log index, so a WATCH cannot be answered in the middle of an entry.
+  // No write starts behind it, because applying that would force its reply.
+  bool is_watch() const { return access == Access::kNone; }
+  // Whether it is answered right after the write ahead of it, which replaces its ReadIndex round.
+  bool is_behind_write() const { return behind_write_ && !is_watch(); }
   void on_write_cancelled(const Session& session);
   // Null unless it may take long.
   const std::shared_ptr<ReadTask>& task() const { return task_; }
@@ -110,13 +113,22 @@ class OrderedRead : public DataRequest {
   bool stream_task(Session& session, bool is_paced);
 
  protected:
-  // For WATCH, which is neither pipelined nor counted as a read.
+  // For WATCH, which is not counted as a read. It is pipelined if it has only one partition.
   OrderedRead(const Deps& deps, const Terms& terms, PartitionScope scope)
-      : DataRequest(Kind::kOther, Access::kNone, terms),
+      : DataRequest(scope.all().size() == 1 ? kKind : Kind::kOther, Access::kNone, terms),
         deps_(deps),
         target_(scope.at(terms.partition)),
-        scope_(std::move(scope)) {}
+        scope_(std::move(scope)) {
+    if (kind == kKind) {
+      partition = terms.partition;
+    }
+  }
   const PartitionScope& scope() const { return scope_; }
+  void restart_outdated_rounds(Session& session) {
+    if (session.saw_newer_in && session.saw_newer_in != partition) {
+      restart_rounds(session);
+    }
+  }
   bool is_new_enough() const;
   // Whether it can see no expired key or field. If not, the session is woken later.
   bool await_expiry(const Session& session) {
@@ -210,7 +222,7 @@ class OrderedRead : public DataRequest {
   std::shared_ptr<ReadTask> task_;
 };
 
-// WATCH waits like a linearizable read of all partitions.
+// WATCH waits like a linearizable read of its keys' partition, or of all if they have several.
 class WatchRequest final : public OrderedRead {
  public:
   WatchRequest(const Deps& deps, const Terms& terms, PartitionScope covered)

@@ -4,6 +4,7 @@
 namespace kvorum::node {
 
 bool WatchRequest::ready(Session& session) {
+  restart_outdated_rounds(session);
   return is_new_enough() && await_expiry(session) && await_unlocked(session) &&
          deps_.watches.prepare(session, scope(), command(), starts_tracking_);
 }
