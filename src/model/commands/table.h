@@ -89,6 +89,9 @@ enum Flag : std::uint32_t {
   kUndeclaredKeys = 1 << 14,  // may use keys that are known only when it runs
   kNoRetry = 1 << 15,         // a node command that the shell must not send twice
   kEvaluated = 1 << 16,       // the leader runs it, and logs its effects (kv/machine/evaluation/)
+  // It concerns only its connection, and has a short reply, so the requests around it overlap. With
+  // kChangesSession, it may run as soon as it is parsed.
+  kPassive = 1 << 29,
   // Its subcommand rows are complete and have arities, which the parser checks.
   kStrictSubcommands = 1 << 24,
   kNoTouch = 1 << 25,  // a read that eviction does not count as a use of the key

@@ -41,7 +41,7 @@ void reply_time(WallMs time, std::int64_t& last_us, ReplyWriter& reply) {
 }  // namespace
 
 void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Options& options) {
-  handlers.on_passive_reply(Handler::kPing, [](Session& session, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kPing, [](Session& session, Args args, ReplyWriter& reply) {
     if (session.protocol == 2 && session.pubsub.is_subscribed()) {
       reply.array(2);
       reply.bulk("pong");
@@ -49,35 +49,32 @@ void bind_basic_commands(Handlers& handlers, const ClusterClock& clock, const Op
     }
     args.size() > 1 ? reply.bulk(args[1]) : reply.status("PONG");
   });
-  handlers.on_passive_reply(Handler::kEcho,
-                            [](Session&, Args args, ReplyWriter& reply) { reply.bulk(args[1]); });
+  handlers.on_reply(Handler::kEcho,
+                    [](Session&, Args args, ReplyWriter& reply) { reply.bulk(args[1]); });
   handlers.on_reply(Handler::kCommand, [&options](Session& session, Args args, ReplyWriter& reply) {
     reply_command_within(options.kv.command_memory_bytes, session, args, reply);
   });
   const auto last_time_us = std::make_shared<std::int64_t>(0);
-  handlers.on_passive_reply(Handler::kTime,
-                            [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {
-                              reply_time(clock.system_time(), *last_time_us, reply);
-                            });
+  handlers.on_reply(Handler::kTime, [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {
+    reply_time(clock.system_time(), *last_time_us, reply);
+  });
   handlers.on_reply(Handler::kModule, [](Session&, Args args, ReplyWriter& reply) {
     constexpr SubcommandForm kForms[] = {{"LIST", 2, 2}};
     const auto subcommand = check_subcommand(args, kForms);
     subcommand ? reply.array(0) : reply.error(subcommand.error());
   });
-  handlers.on_passive_reply(Handler::kUnwatch, [](Session& session, Args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kUnwatch, [](Session& session, Args, ReplyWriter& reply) {
     session.transaction.forget_watched();
     reply.status("OK");
   });
   // The first two took effect when they were dispatched, and the others have an effect only on
   // the Cluster port. Only the EXEC of an empty transaction gets here.
   const auto reply_ok = [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); };
-  handlers.on_passive_reply(Handler::kDiscard, reply_ok);
-  for (const auto setting :
-       {Handler::kMulti, Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
-    handlers.on_reply(setting, reply_ok);
+  for (const auto handler : {Handler::kDiscard, Handler::kMulti, Handler::kAllowReplicaReads,
+                             Handler::kEndReplicaReads}) {
+    handlers.on_reply(handler, reply_ok);
   }
-  handlers.on_passive_reply(Handler::kExec,
-                            [](Session&, Args, ReplyWriter& reply) { reply.array(0); });
+  handlers.on_reply(Handler::kExec, [](Session&, Args, ReplyWriter& reply) { reply.array(0); });
 }
 
 }  // namespace kvorum::node

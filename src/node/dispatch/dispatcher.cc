@@ -25,6 +25,11 @@ bool may_concern_version(const Session& session, const Error& error) {
          (error.code == ErrorCode::kGeneric && session.transaction.is_open());
 }
 
+bool changes_redirects(const Session& session, Handler handler) {
+  return session.door == Door::kCluster &&
+         (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads);
+}
+
 }  // namespace
 
 void Dispatcher::dispatch(Session& session, Args args, Instant arrived, Pending* deferred) {
@@ -468,7 +473,7 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
   const auto args = call.args();
   pending.brief.redact(*pending.row);
   auto request = begin_or_end(session.transaction, handler).and_then([&] {
-    return deps_.handlers.make_request(handler, args);
+    return make_node_request(session, handler, *pending.row, args);
   });
   // A backup or a change of the metadata checks the cluster version only when it starts.
   const bool starts_backup = handler == Handler::kKvBackup && same_word(args[1], "START");
@@ -494,20 +499,34 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, const Inv
   const bool changes_policy = pending.request->kind == Request::Kind::kMetadataChange &&
                               (handler == Handler::kKvPolicy ||
                                (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER")));
-  const bool changes_redirects =
-      session.door == Door::kCluster &&
-      (handler == Handler::kAllowReplicaReads || handler == Handler::kEndReplicaReads);
+  const bool changes_session = pending.row->has(cmd::kChangesSession) && !pending.is_passive();
   const bool changes_exemption = handler == Handler::kClient && same_word(args[1], "IMPORT-SOURCE");
   // The replies to WATCH and UNWATCH decide the conditions that EXEC carries.
   const bool awaits_conditions =
       handler == Handler::kMulti && session.transaction.watching != Transaction::Watching::kNo;
-  pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) || changes_policy ||
-                    changes_redirects || changes_exemption || awaits_conditions;
+  pending.setting = changes_session || changes_policy || changes_redirects(session, handler) ||
+                    changes_exemption || awaits_conditions;
   if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");
   }
   session.settings += pending.setting ? 1 : 0;
   enqueue(session, pending, {});
+}
+
+Result<RequestPtr> Dispatcher::make_node_request(Session& session, Handler handler,
+                                                 const CommandSpec& row, Args args) {
+  if (row.has(cmd::kPassive) && !changes_redirects(session, handler)) {
+    if (!row.has(cmd::kChangesSession)) {
+      return deps_.handlers.make_passive(session, handler, args);
+    }
+    deps_.coordinator.flush();
+    // The requests in progress have their levels, but still need their keyspace.
+    if (PassiveRequest::would_overlap(session) &&
+        (handler != Handler::kSelect || deps_.keyspaces.is_selected(session, args[1]))) {
+      return deps_.handlers.run_early(session, handler, args);
+    }
+  }
+  return deps_.handlers.make_request(handler, args);
 }
 
 void Dispatcher::enqueue(Session& session, Pending& pending, const Command& command) {

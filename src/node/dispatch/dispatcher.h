@@ -10,6 +10,7 @@
 #include "model/command.h"
 #include "node/base/auth/authorizer.h"
 #include "node/base/auth/quotas.h"
+#include "node/base/cluster/keyspaces.h"
 #include "node/base/observer.h"
 #include "node/base/session/admission_observer.h"
 #include "node/base/session/handlers.h"
@@ -41,6 +42,7 @@ class Dispatcher {
     Sessions& sessions;
     Pipeline& pipeline;
     Handlers& handlers;
+    const Keyspaces& keyspaces;
     PubSubHooks& pubsub;
     Quotas& quotas;
     Authorizer& authorizer;
@@ -110,6 +112,8 @@ class Dispatcher {
   void submit(Session& session, Command& command, RequestPtr&& routed, Pending& pending);
   void admit_node_command(Session& session, Handler handler, const Invocation& call,
                           Pending& pending);
+  Result<RequestPtr> make_node_request(Session& session, Handler handler, const CommandSpec& row,
+                                       Args args);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
   void enqueue_large(Session& session, Pending& pending, const Command& command);

@@ -39,6 +39,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       dispatcher({deps.sessions,
                   deps.pipeline,
                   deps.handlers,
+                  deps.cluster.keyspaces,
                   deps.pubsub.hooks,
                   deps.auth.quotas,
                   deps.auth.authorizer,

@@ -8,8 +8,8 @@ namespace kvorum::node {
 namespace {
 
 bool creates_connection_state(const CommandSpec& row) {
-  constexpr ByteView kOthers[] = {"watch",           "client|tracking", "client|reply",
-                                  "client|no-touch", "client|no-evict", "client|import-source"};
+  constexpr ByteView kOthers[] = {"watch", "client|tracking", "client|reply", "client|no-evict",
+                                  "client|import-source"};
   return row.has(cmd::kChangesSession) || std::ranges::count(kOthers, ByteView(row.name)) > 0;
 }
 

@@ -25,11 +25,6 @@ class Handlers {
   explicit Handlers(Sessions& sessions) : sessions_(sessions) {}
 
   void on_reply(Handler handler, Reply reply) { bound_[handler].reply = std::move(reply); }
-  // For a PassiveRequest, whose reply is at most a little longer than its arguments.
-  void on_passive_reply(Handler handler, Reply reply) {
-    on_reply(handler, std::move(reply));
-    bound_[handler].is_passive = true;
-  }
   void on_request(Handler handler, Factory factory) {
     bound_[handler].factory = std::move(factory);
   }
@@ -37,12 +32,15 @@ class Handlers {
   Result<RequestPtr> make_request(Handler handler, Args args) const;
   // The request that only calls the handler's Reply.
   RequestPtr make_immediate(Handler handler, Args args) const;
+  // The same as a PassiveRequest, for a command with cmd::kPassive.
+  RequestPtr make_passive(const Session& session, Handler handler, Args args) const;
+  // Calls the Reply now, and returns the PassiveRequest that passes its result on.
+  RequestPtr run_early(Session& session, Handler handler, Args args) const;
 
  private:
   struct Binding {
     Reply reply;
     Factory factory;
-    bool is_passive = false;
   };
 
   Sessions& sessions_;

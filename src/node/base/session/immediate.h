@@ -54,21 +54,31 @@ class LocalReply final : public Request {
   std::function<void(ReplyWriter&)> write_;
 };
 
-// A request whose reply depends on no data, and that has no effect left. It waits only for its turn
-// to reply, so the requests around it overlap as if it were not there. It is never a setting.
+// A request whose reply depends on no data, and whose effect no other request needs before its own
+// reply. It waits only for its turn to reply, so the requests around it overlap as if it were not
+// there. It is never a setting.
 class PassiveRequest : public Request {
  public:
   static constexpr Kind kKind = Kind::kPassive;
 
   explicit PassiveRequest(std::size_t reply_bytes) : Request(kKind), reply_bytes_(reply_bytes) {}
-  // Other types of request expect that nothing has started behind them.
   bool may_follow(Session& session, const Request& ahead) final {
-    return session.started_in || session.only_reads || ahead.kind == kKind ||
-           ahead.kind == Kind::kLeaderless || ahead.kind == Kind::kPublish;
+    return may_overlap(session, ahead);
+  }
+  // Whether the session has requests in progress, and one of this type would start behind them now.
+  static bool would_overlap(const Session& session) {
+    return session.started > 0 && session.started == session.queue.size() &&
+           may_overlap(session, *session.queue.back().request);
   }
   std::size_t reply_bytes() const { return reply_bytes_; }
 
  private:
+  // Other types of request expect that nothing has started behind them.
+  static bool may_overlap(const Session& session, const Request& ahead) {
+    return session.started_in || session.only_reads || ahead.kind == kKind ||
+           ahead.kind == Kind::kLeaderless || ahead.kind == Kind::kPublish;
+  }
+
   std::size_t reply_bytes_;
 };
 
@@ -83,6 +93,19 @@ class TransactionPart final : public PassiveRequest {
  private:
   Sessions& sessions_;
   ByteView status_;
+};
+
+// For a command that has run when it was parsed.
+class RecordedReply final : public PassiveRequest {
+ public:
+  // `recorded` comes from a kv::ReplyRecorder.
+  RecordedReply(Sessions& sessions, Bytes recorded)
+      : PassiveRequest(recorded.size()), sessions_(sessions), recorded_(std::move(recorded)) {}
+  void reply(Session& session) override;
+
+ private:
+  Sessions& sessions_;
+  Bytes recorded_;
 };
 
 // Arguments that arrived behind a setting such as SELECT, and are parsed once that has run.

@@ -102,8 +102,7 @@ Result<RequestPtr> TrackingCommands::run(Session& session, Args args) {
   } else {
     return nullptr;
   }
-  return std::make_unique<LocalReply>(
-      sessions_, [recorded](ReplyWriter& reply) { kv::replay_own(recorded, reply); });
+  return std::make_unique<RecordedReply>(sessions_, std::move(recorded));
 }
 
 Result<void> TrackingCommands::check_keyspace(const Session& session) const {

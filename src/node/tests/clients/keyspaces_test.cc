@@ -186,7 +186,7 @@ TEST(OrderedKeyspace, WritesThatHaveBegunAreUnknownAndTheRestIsRefused) {
     reader.send("GET a");
     mixed.send("GET a");
     mixed.send("SET a 4");
-    mixed.send("CLIENT GETNAME");
+    mixed.send("MODULE LIST");
     mixed.send("SET a 5");
     cluster.run_for(50ms);
     const auto dropper = cluster.connect(meta);
@@ -196,7 +196,7 @@ TEST(OrderedKeyspace, WritesThatHaveBegunAreUnknownAndTheRestIsRefused) {
     EXPECT_THAT(reader.last(), StartsWith("-NOKEYSPACE"));
     const auto& all = cluster.replies(at, mixed.conn());
     EXPECT_THAT(std::vector(all.end() - 4, all.end()),
-                ElementsAre(StartsWith("-NOKEYSPACE"), StartsWith("-UNKNOWN"), "nil",
+                ElementsAre(StartsWith("-NOKEYSPACE"), StartsWith("-UNKNOWN"), "[]",
                             StartsWith("-NOKEYSPACE")));
   }
   EXPECT_TRUE(met);

@@ -46,12 +46,17 @@ const std::array kKinds = {
     Kind{"script", kOrdered, {"EVAL return(redis.call('incr',KEYS[1])) 1 k{0}"}},
     Kind{"pop", kOrdered, {"BLPOP jobs 0"}},
     Kind{"listing", kAll, {"KEYS none"}},
-    Kind{"passive", kAll, {"PING", "ECHO e", "TIME", "UNWATCH"}, true},
+    Kind{"passive",
+         kAll,
+         {"PING", "ECHO e", "TIME", "UNWATCH", "CLIENT SETNAME n{0}", "CLIENT GETNAME",
+          "CLIENT INFO", "CLIENT TRACKINGINFO", "CLIENT NO-TOUCH OFF", "ACL WHOAMI", "READONLY",
+          "SELECT {2}", "KV.LEVEL default"},
+         true},
     Kind{"publish", kAll, {"PUBLISH news m"}},
     Kind{"subscribe", kAll, {"SUBSCRIBE c{0}"}, true},
     Kind{"unsubscribe", kAll, {"UNSUBSCRIBE own{0}"}, true},
-    Kind{"node", kAll, {"CLIENT GETNAME"}, true},
-    Kind{"setting", kAll, {"SELECT {2}"}, true},
+    Kind{"node", kAll, {"MODULE LIST"}, true},
+    Kind{"setting", kAll, {"HELLO 3"}, true},
 };
 
 // The pairs that must wait. All others overlap.

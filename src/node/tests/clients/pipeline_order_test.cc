@@ -12,6 +12,8 @@
 namespace kvorum::node::pipeline_order_test {
 
 using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
 using testing::StartsWith;
 
 // The keys b and c are in different partitions.
@@ -61,6 +63,25 @@ TEST_F(PipelineOrder, PassiveCommandsReplyInTheirTurn) {
                      "UNWATCH"}),
         ElementsAre("OK", "PONG", "\"1\"", "\"e\"", StartsWith("["), "OK", "\"p\"", "\"2\"", "OK"));
   }
+}
+
+TEST_F(PipelineOrder, ConnectionCommandsTakeEffectBetweenTheirNeighbours) {
+  auto user = at(2);
+  EXPECT_THAT(
+      user.packet({"SET b 1", "CLIENT GETNAME", "CLIENT SETNAME ann", "SET b 2", "CLIENT GETNAME"}),
+      ElementsAre("OK", "nil", "OK", "OK", "\"ann\""));
+  EXPECT_THAT(user.packet({"SET b 3", "KV.LEVEL", "KV.LEVEL READ prefix", "KV.RECEIPT GET b",
+                           "KV.LEVEL READ nonsense", "KV.LEVEL default", "KV.RECEIPT GET b"}),
+              ElementsAre("OK", Not(HasSubstr("prefix")), "OK", HasSubstr("prefix"),
+                          StartsWith("-"), "OK", Not(HasSubstr("prefix"))));
+  EXPECT_THAT(user.packet({"SET b 4", "SELECT 0", "GET b", "SELECT 1", "GET b"}),
+              ElementsAre("OK", "OK", "\"4\"", "OK", "nil"));
+}
+
+TEST_F(PipelineOrder, ASelectOfTheSameKeyspaceWaitsForItsDrop) {
+  ASSERT_EQ(cluster->ask(1, "KV.KEYSPACE CREATE scratch"), "OK");
+  EXPECT_THAT(at(2, "scratch").packet({"KV.KEYSPACE DROP scratch", "SELECT scratch"}),
+              ElementsAre("OK", "-ERR no such keyspace"));
 }
 
 TEST_F(PipelineOrder, PassiveCommandsOutlastTheWritesAroundThem) {

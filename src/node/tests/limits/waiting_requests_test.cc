@@ -151,7 +151,7 @@ TEST_F(WaitingRequestsTest, ATimeoutEndsThePipelineOfAClientThatHasHungUp) {
     for (const bool hangs_up : {false, true}) {
       auto sender = in(keyspace, at);
       sender.send(line);
-      sender.send("CLIENT SETNAME queued");
+      sender.send("CLIENT UNPAUSE");
       if (hangs_up) {
         cluster->node(at).node->hang_up(sender.conn());
       }

@@ -329,8 +329,8 @@ TEST_F(ClusterPortTest, AnIsolatedNodeAnswersOpenRequestsAndCloses) {
     const TestClient ordinary(*cluster, 1, "0");
     cluster->isolate(1);
     const auto began = cluster->now().mono;
-    EXPECT_THAT(one.packet({"INCR a", "GET b", "CLIENT GETNAME", "MULTI", "INCR b", "EXEC"}),
-                ElementsAre(StartsWith("-UNKNOWN"), StartsWith("-CLUSTERDOWN"), "nil", "OK",
+    EXPECT_THAT(one.packet({"INCR a", "GET b", "MODULE LIST", "MULTI", "INCR b", "EXEC"}),
+                ElementsAre(StartsWith("-UNKNOWN"), StartsWith("-CLUSTERDOWN"), "[]", "OK",
                             "QUEUED", StartsWith("-CLUSTERDOWN")));
     EXPECT_LT(cluster->now().mono - began, 3500ms);
     const auto late = cluster->connect(1, Door::kCluster);
