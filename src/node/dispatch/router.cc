@@ -293,8 +293,9 @@ Result<RequestPtr> Router::make_forwarded(const Keyspace& keyspace, const Comman
 }
 
 // Cluster clients send each change to every master, and all masters share one catalog.
-RequestPtr Router::make_script_change(const Session& session, const Terms& terms) const {
-  return std::make_unique<ScriptChange>(deps_.scripts.changes, terms,
+RequestPtr Router::make_script_change(const Session& session, const Command& command,
+                                      const Terms& terms) const {
+  return std::make_unique<ScriptChange>(deps_.scripts.changes, terms, command,
                                         session.door == Door::kCluster);
 }
 
@@ -332,7 +333,7 @@ Result<RequestPtr> Router::make_local(const Session& session, const Keyspace& ke
   const auto target = deps_.quarantine.replica(terms.partition);
   auto covered = everywhere ? deps_.quarantine.replicas(keyspace, only) : PartitionScope();
   if (changes_scripts(command.op) && (keyspace.is_placed() || (target && covered))) {
-    return make_script_change(session, terms);
+    return make_script_change(session, command, terms);
   }
   if (!target && may_block(command)) {
     return BlockingRequest::refuse(deps_.blocking, session, terms, command, target.error());

@@ -110,7 +110,8 @@ class Router {
   Result<RequestPtr> make_local(const Session& session, const Keyspace& keyspace,
                                 const Command& command, Terms& terms,
                                 std::span<const PartitionId> only) const;
-  RequestPtr make_script_change(const Session& session, const Terms& terms) const;
+  RequestPtr make_script_change(const Session& session, const Command& command,
+                                const Terms& terms) const;
   Result<RequestPtr> route_leaderless(const Session& session, const Keyspace& keyspace,
                                       const Command& command, Terms& terms, const Wrappers& around,
                                       std::unique_ptr<KeyLevels> mixed) const;

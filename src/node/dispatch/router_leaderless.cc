@@ -43,7 +43,7 @@ Result<RequestPtr> Router::route_leaderless(const Session& session, const Keyspa
                                       : changes_scripts(command.op)) {
       terms.met = Level{};
       terms.partition = keyspace.first_partition;
-      return make_script_change(session, terms);
+      return make_script_change(session, command, terms);
     }
   }
   if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {

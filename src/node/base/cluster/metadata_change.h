@@ -57,6 +57,8 @@ class MetadataChange : public DataRequest {
   // Group 0 writes the result of the compare-and-set here, then calls on_applied().
   virtual ReplyWriter& result() { return result_; }
   virtual void on_applied(Session& session);
+  // False if the connection's next entry belongs to a change that has started behind this one.
+  virtual bool awaits_entry() const { return true; }
   ByteView key() const { return key_; }
   bool has_written(ByteView key, std::uint64_t version) const {
     return applied_ && key_ == key && proposed_ == version;

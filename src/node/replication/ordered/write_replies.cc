@@ -11,6 +11,20 @@
 #include "node/replication/ordered/write.h"
 
 namespace kvorum::node {
+namespace {
+
+// Null unless the connection's next entry is that of a change of the metadata.
+MetadataChange* unapplied_change(const Session& session) {
+  for (const auto& pending : session.queue) {
+    if (auto* const change = pending.as<MetadataChange>();
+        change == nullptr || change->awaits_entry()) {
+      return change;
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace
 
 std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
@@ -62,11 +76,12 @@ ReplyWriter& WriteReplies::before_write(ConnId conn) {
     return is_detached(conn) ? detached_->before_write(conn) : no_reply_;
   }
   reply_up_to_write(*session);
-  if (auto* change = session->queue.front().as<MetadataChange>()) {
+  const auto* write = session->queue.front().as<OrderedWrite>();
+  if (write == nullptr) [[unlikely]] {
+    auto* const change = unapplied_change(*session);
+    CHECK(change != nullptr, "a write is applied for a connection that does not wait for one");
     return change->result();
   }
-  const auto* write = session->queue.front().as<OrderedWrite>();
-  CHECK(write != nullptr, "a write is applied for a connection that does not wait for one");
   deps_.authorizer.clear_script_denials();
   if (write->outstanding() > 1) {
     return no_reply_;  // the last partition's reply is everybody's
@@ -85,8 +100,8 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
                              : void();
   }
   auto& first = session->queue.front();
-  if (auto* change = first.as<MetadataChange>()) {
-    return change->on_applied(*session);
+  if (first.request->kind == MetadataChange::kKind) {
+    return unapplied_change(*session)->on_applied(*session);
   }
   auto& write = *first.as<OrderedWrite>();
   deps_.authorizer.log_script_denials(*session);
@@ -162,14 +177,20 @@ void WriteReplies::write_missed(ConnId conn) {
     session->receipt = Receipt{};
     deps_.pipeline.pop(*session);
   }
+  constexpr const char* kReplyReplaced =
+      "the write was committed, but a snapshot replaced its reply";
+  if (auto* const change = unapplied_change(*session);
+      change != nullptr && change != session->queue.front().request.get()) {
+    change->result().error({ErrorCode::kUnknown, kReplyReplaced});  // it replies in its turn
+    return change->on_applied(*session);
+  }
   auto* write = session->queue.front().as<OrderedWrite>();
   if (write != nullptr && !write->on_applied()) {
     return;
   }
   const bool may_be_redirect = write != nullptr && write->may_redirect;
   deps_.sessions.reply(*session).error(
-      {ErrorCode::kUnknown,
-       may_be_redirect ? "" : "the write was committed, but a snapshot replaced its reply"});
+      {ErrorCode::kUnknown, may_be_redirect ? "" : kReplyReplaced});
   session->receipt = Receipt{};
   session->receipt.outcome = Outcome::kUnknown;
   deps_.pipeline.pop(*session);

@@ -27,6 +27,11 @@ ByteView plain_library_name(ByteView literal) {
 
 }  // namespace
 
+bool ScriptChange::may_follow(Session& session, const Request& ahead) {
+  const auto* const change = is_pipelined_ ? dynamic_cast<const ScriptChange*>(&ahead) : nullptr;
+  return change != nullptr && change->is_pipelined_ && session.started < kMaxPipelinedLoads;
+}
+
 Result<void> ScriptChange::start(Session& session, const Command& command) {
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
@@ -102,13 +107,7 @@ Result<void> ScriptChange::submit_payload(const Session& session, ByteView paylo
 }
 
 bool ScriptChange::ready(Session& session) {
-  if (phase_ == Phase::kChecking && is_checked()) {
-    phase_ = Phase::kProposed;
-    if (const auto sent = propose_change(session); !sent) {
-      recorder_.error(sent.error());
-      phase_ = Phase::kDone;
-    }
-  }
+  propose_checked(session);
   // By then the partitions of all keyspaces that were created before the change are open.
   if (phase_ == Phase::kApplied && deps_.metadata.seen() != deps_.meta.machine().applied()) {
     deps_.runtime.yield(session.id);
@@ -149,6 +148,28 @@ bool ScriptChange::is_checked() {
     read_rounds_.erase(id);
   }
   return jobs_.empty() || jobs_.back()->result.has_value();
+}
+
+// The checker finishes its jobs in order.
+void ScriptChange::propose_checked(const Session& session) {
+  const auto change_at = [&session](std::size_t i) -> ScriptChange& {
+    auto* const change = session.queue[i].as<MetadataChange>();
+    CHECK(change != nullptr, "another request has started behind a change of the scripts");
+    return static_cast<ScriptChange&>(*change);
+  };
+  if (auto& last = change_at(session.started - 1);
+      last.phase_ != Phase::kChecking || !last.is_checked()) {
+    return;
+  }
+  for (std::size_t i = 0; i < session.started; ++i) {
+    if (auto& change = change_at(i); change.phase_ == Phase::kChecking) {
+      change.phase_ = Phase::kProposed;
+      if (const auto sent = change.propose_change(session); !sent) {
+        change.recorder_.error(sent.error());
+        change.phase_ = Phase::kDone;
+      }
+    }
+  }
 }
 
 Result<void> ScriptChange::propose_change(const Session& session) {
@@ -293,6 +314,7 @@ void ScriptChange::on_applied(Session& session) {
   if (may_repeat_ && kv::is_recorded_error(reply_)) {
     accept_repetition();
   }
+  fence_.number = scripts_.directory.catalog().catalog_state().revision;
   phase_ = Phase::kApplied;
   deps_.runtime.wake(session.id);
 }
@@ -302,7 +324,6 @@ void ScriptChange::propose_fences() {
   const auto& catalog = scripts_.directory.catalog().catalog_state();
   index_ = deps_.meta.machine().applied();
   fence_.op = Op::kCatalogFence;
-  fence_.number = catalog.revision;
   fence_.number2 = op_ == Op::kForgetScripts ? catalog.flushed_at : 0;
   for (const auto& [id, target] : scripts_.partitions) {
     if (!deps_.metadata.is_placed(id) && !is_fenced(id)) {
@@ -386,7 +407,7 @@ std::optional<Error> ScriptChange::cancel(Session& session) {
 }
 
 void ScriptChange::reply(Session& session) {
-  // Pipelined changes run one at a time, so the timeout of the next request starts now.
+  // Most changes run one at a time, so the timeout of the next request starts now.
   session.stalled = deps_.runtime.now().mono;
   deps_.queries.take(session.id);
   session.receipt = receipt();

@@ -1,6 +1,6 @@
 // SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH.
 // The request checks its text, changes the catalog, and fences all ordered partitions
-// (kv/commands/script_catalog.h).
+// (kv/commands/script_catalog.h). Pipelined loads of scripts share the entry and the fences.
 #pragma once
 
 #include <map>
@@ -28,24 +28,34 @@ class ScriptChange final : public MetadataChange {
     GroupDirectory& groups;
   };
 
+  // Of the loads that one connection has in progress. Longer scripts are loaded one at a time.
+  static constexpr std::size_t kMaxPipelinedLoads = 128;
+  static constexpr std::size_t kMaxPipelinedScriptBytes = std::size_t{64} << 10;
+
   // With `may_repeat`, a change that has been made already succeeds.
-  ScriptChange(const Deps& deps, const Terms& terms, bool may_repeat)
+  ScriptChange(const Deps& deps, const Terms& terms, const Command& command, bool may_repeat)
       : MetadataChange(deps.cluster, kScriptCatalogName, terms),
         scripts_(deps),
-        may_repeat_(may_repeat) {}
+        may_repeat_(may_repeat),
+        is_pipelined_(command.op == Op::kLoadScript && !terms.merges &&
+                      command.args[0].size() <= kMaxPipelinedScriptBytes) {}
 
+  bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
   ReplyWriter& result() override { return recorder_; }
   void on_applied(Session& session) override;
+  bool awaits_entry() const override { return phase_ == Phase::kProposed; }
 
  private:
   enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kAnnouncing, kDone };
 
   Result<void> start_read_rounds(const Session& session);
   bool is_checked();
+  // Proposes the connection's started changes in order, once the last of them is checked.
+  static void propose_checked(const Session& session);
   Result<void> check_entry_size(std::size_t bytes) const;
   void propose_addition(const Session& session, Command command);
   Result<void> propose_change(const Session& session);
@@ -68,6 +78,7 @@ class ScriptChange final : public MetadataChange {
 
   const Deps& scripts_;
   bool may_repeat_;
+  bool is_pipelined_;
   Phase phase_ = Phase::kChecking;
   Op op_ = Op::kNoop;
   bool replaces_ = false;

@@ -1,5 +1,5 @@
 // Compiles the texts of SCRIPT LOAD and FUNCTION LOAD before they are logged: one at a time, on a
-// fiber. A connection has at most one command's jobs, so the connection limit bounds the queue.
+// fiber. A connection has the jobs of a limited number of commands, which bounds the queue.
 #pragma once
 
 #include <deque>

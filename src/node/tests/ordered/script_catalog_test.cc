@@ -4,6 +4,7 @@
 #include "base/sha1.h"
 #include "kv/machine/test_log.h"
 #include "model/cluster/meta.h"
+#include "node/replication/scripts/change.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::script_catalog_test {
@@ -116,6 +117,56 @@ TEST_F(SharedScripts, LoadsReachAllKeyspacesAndSurviveRestarts) {
   EXPECT_EQ(ask(3, "other", "FUNCTION DELETE lib"), "OK");
   EXPECT_EQ(ask(1, "main", "FCALL f 0"), kNotFound);
   EXPECT_EQ(ask(3, "main", "FUNCTION DELETE lib"), "-ERR Library not found");
+}
+
+TEST_F(SharedScripts, PipelinedLoadsShareTheirEntries) {
+  constexpr std::size_t kBatches = 3;
+  start();
+  TestClient client(cluster_, 2, "0");
+  std::vector<std::string> lines;
+  std::vector<std::string> ids;
+  for (std::size_t i = 0; i < kBatches * ScriptChange::kMaxPipelinedLoads; ++i) {
+    const auto text = fmt::format("return({})", i);
+    lines.push_back("SCRIPT LOAD " + text);
+    ids.push_back('"' + sha1_hex(text) + '"');
+  }
+  const auto entries = [this] {
+    const auto& node = *cluster_.node(2).node;
+    return node.group(kMetaPartition)->last_index().value() +
+           node.group(PartitionId(1))->last_index().value();
+  };
+  cluster_.run_for(2s);
+  const auto before = entries();
+  EXPECT_EQ(client.packet(lines), ids);
+  EXPECT_GE(entries() - before, 2 * kBatches);
+  EXPECT_LE(entries() - before, 4 * kBatches);
+  EXPECT_EQ(ask(3, "0", "EVALSHA " + sha1_hex("return(300)") + " 0"), "300");
+}
+
+TEST_F(SharedScripts, PipelinedLoadsKeepTheirOrderAndTheirErrors) {
+  start();
+  TestClient client(cluster_, 2, "0");
+  const auto loaded = [](const std::string& text) { return '"' + sha1_hex(text) + '"'; };
+  const auto long_text = "return(9)--" + std::string(ScriptChange::kMaxPipelinedScriptBytes, '-');
+  EXPECT_THAT(
+      client.packet({"SCRIPT LOAD (", "SCRIPT LOAD return(7)", "SCRIPT LOAD (",
+                     "SCRIPT LOAD return(8)", "EVALSHA " + id_ + " 0", "SCRIPT LOAD return(7)",
+                     "SCRIPT FLUSH", "SCRIPT LOAD return(6)", "SCRIPT LOAD " + long_text,
+                     "SCRIPT EXISTS " + sha1_hex("return(7)") + " " + sha1_hex("return(6)")}),
+      ElementsAre(StartsWith("-"), loaded("return(7)"), StartsWith("-"), loaded("return(8)"), "8",
+                  loaded("return(7)"), "OK", loaded("return(6)"), loaded(long_text), "[0 1]"));
+}
+
+TEST_F(SharedScripts, PipelinedLoadsTimeOutTogether) {
+  start();
+  TestClient client(cluster_, 2, "0");
+  cluster_.isolate(2);
+  cluster_.run_for(3s);
+  EXPECT_THAT(client.packet(std::vector<std::string>(10, "SCRIPT LOAD return(8)")),
+              testing::AllOf(testing::SizeIs(10), testing::Each(StartsWith("-NOLEADER"))));
+  cluster_.heal();
+  cluster_.run_for(5s);
+  EXPECT_EQ(client.ask("SCRIPT EXISTS " + id_), "[0]");
 }
 
 TEST_F(SharedScripts, EvalCachesForAllKeyspacesUntilAFlush) {
