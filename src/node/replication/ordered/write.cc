@@ -65,6 +65,11 @@ std::size_t read_reply_bytes(Partition& partition, const OrderedRead& read) {
          partition.reply_turns().growth().bytes_for(command);
 }
 
+bool has_nothing_to_flush(const Partition& partition) {
+  return partition.serves() && !partition.is_locked() && !partition.has_writes() &&
+         partition.machine().size() == 0 && partition.machine().feed() == nullptr;
+}
+
 // The reads directly behind the first request have relied on it for their ReadIndex round.
 void restart_reads_behind(const Session& session) {
   for (std::size_t i = 1; i < session.started; ++i) {
@@ -98,6 +103,9 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
     if (scope_ == Scope::kAllDatabases) {
       if (auto listed = list_databases(session); !listed) {
         return listed;
+      }
+      if (saved_command.empty()) {
+        encode(command, saved_command);
       }
     }
     for (auto* const target : targets()) {
@@ -249,8 +257,10 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
     session.stalled = *progress;
     return std::nullopt;
   }
-  bool never_sent = outstanding_ == partitions.size() &&
-                    (flushed_ == nullptr || flushed_->size() == outstanding_);
+  bool never_sent = flushed_ == nullptr
+                        ? outstanding_ == partitions.size()
+                        : outstanding_ == partitions.size() + flushed_->rounds.size() &&
+                              flushed_->logged.size() == partitions.size();
   for (auto* const target : partitions) {
     never_sent = target->outbox().abandon(session.id) && never_sent;
   }
@@ -275,25 +285,51 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
 
 bool OrderedWrite::uses(PartitionId id) const {
   return id == terms_.partition || covered_.contains(id) ||
-         (flushed_ != nullptr && std::ranges::count(*flushed_, id) > 0);
+         (flushed_ != nullptr &&
+          (std::ranges::contains(flushed_->logged, id) || flushed_->rounds.contains(id)));
 }
 
 Result<void> OrderedWrite::list_databases(const Session& session) {
   const auto& chosen = *deps_.keyspaces.of(session);
-  flushed_ = std::make_unique<std::vector<PartitionId>>();
+  flushed_ = std::make_unique<Flushed>();
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     if (!flushes_all(chosen, keyspace)) {
       continue;
     }
     for (const auto id : partitions_of(keyspace)) {
-      if (deps_.partitions.find(id) == nullptr) {
+      auto* const replica = deps_.partitions.find(id);
+      if (replica == nullptr) {
         return fail(ErrorCode::kNoLeader,
                     "this node has no replica of partition {}; nothing was done", id.value());
       }
-      flushed_->push_back(id);
+      if (keyspace.id != chosen.id && has_nothing_to_flush(*replica)) {
+        flushed_->rounds[id] = replica->read_index().request(session.id, deps_.runtime.now().mono);
+        ++outstanding_;
+      } else {
+        flushed_->logged.push_back(id);
+      }
     }
   }
   return {};
+}
+
+void OrderedWrite::finish_rounds(Session& session) {
+  auto& rounds = flushed_->rounds;
+  for (auto next = rounds.begin(); next != rounds.end();) {
+    auto* const replica = deps_.partitions.find(next->first);
+    if (replica == nullptr || replica->read_index().confirmed() < next->second) {
+      ++next;
+      continue;
+    }
+    next = rounds.erase(next);
+    // The reply comes from the last entry, so there has to be one.
+    if (--outstanding_ > 0 && has_nothing_to_flush(*replica)) {
+      session.raise_bound(replica->id(), replica->machine().applied());
+    } else {
+      flushed_->logged.push_back(replica->id());
+      submit(*replica, decoded(saved_command), session.id);
+    }
+  }
 }
 
 boost::container::small_vector<Partition*, 4> OrderedWrite::targets() const {
@@ -304,7 +340,7 @@ boost::container::small_vector<Partition*, 4> OrderedWrite::targets() const {
     return {covered_.all().begin(), covered_.all().end()};
   }
   boost::container::small_vector<Partition*, 4> open;
-  for (const auto id : *flushed_) {
+  for (const auto id : flushed_->logged) {
     if (auto* const target = deps_.partitions.find(id)) {
       open.push_back(target);
     }

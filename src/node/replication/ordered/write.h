@@ -4,6 +4,7 @@
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "model/command.h"
 #include "node/base/cluster/keyspaces.h"
 #include "node/base/cluster/metadata.h"
+#include "node/base/runtime.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
 #include "node/base/session/sessions.h"
@@ -29,6 +31,7 @@ class OrderedWrite final : public DataRequest {
   enum class Scope : std::uint8_t { kPartition, kKeyspace, kAllDatabases };
   // Shared by all requests of this type, which it outlives.
   struct Deps {
+    Runtime& runtime;
     Sessions& sessions;
     const Metadata& metadata;
     const GroupDirectory& groups;
@@ -59,6 +62,9 @@ class OrderedWrite final : public DataRequest {
       resume(session);
       return late_check_ != nullptr && late_check_->refusal.has_value();
     }
+    if (flushed_ != nullptr) [[unlikely]] {
+      finish_rounds(session);
+    }
     return false;
   }
   // Only for a write that its late check has refused.
@@ -77,7 +83,7 @@ class OrderedWrite final : public DataRequest {
 
   Partition& target() const { return target_; }
   bool is_sent() const { return !is_deferred_ && seals_ != target_.outbox().seals(); }
-  // The partitions that have not applied it.
+  // The partitions that have neither applied it nor turned out to be empty.
   std::size_t outstanding() const { return outstanding_; }
   // Returns whether that was the last partition.
   bool on_applied() { return --outstanding_ == 0; }
@@ -94,6 +100,13 @@ class OrderedWrite final : public DataRequest {
     std::optional<Error> refusal;
   };
 
+  // The partitions of a FLUSHALL. Most databases are usually empty, and a ReadIndex round that
+  // confirms this costs less than an entry.
+  struct Flushed {
+    std::vector<PartitionId> logged;
+    std::map<PartitionId, std::uint64_t> rounds;  // of those that looked empty
+  };
+
   // For a write whose reply may be large. It submits the write, or defers it until its turn.
   void start_large(Session& session, const Command& command);
   // Tries again, once it is first in its queue.
@@ -104,8 +117,10 @@ class OrderedWrite final : public DataRequest {
   // Why a write has timed out before it was sent.
   Error refusal() const;
   void submit(Partition& target, const Command& command, ConnId conn);
-  // Fills `flushed_`, unless this node lacks one of the replicas.
+  // Fills `flushed_` and starts its rounds, unless this node lacks one of the replicas.
   Result<void> list_databases(const Session& session);
+  // Skips the partitions that are confirmed to be empty, and submits to the other confirmed ones.
+  void finish_rounds(Session& session);
   // Without those of databases that were dropped after it started.
   boost::container::small_vector<Partition*, 4> targets() const;
   // Adds the replies of the reads ahead to Session::owed, and returns that.
@@ -114,9 +129,9 @@ class OrderedWrite final : public DataRequest {
   const Deps& deps_;
   Partition& target_;  // the request is replaced before its keyspace is dropped
   Scope scope_;
-  PartitionScope covered_;                             // with Scope::kKeyspace
-  std::unique_ptr<std::vector<PartitionId>> flushed_;  // with Scope::kAllDatabases, once started
-  std::uint64_t seals_ = 0;                            // Outbox::seals() when it was added
+  PartitionScope covered_;            // with Scope::kKeyspace
+  std::unique_ptr<Flushed> flushed_;  // with Scope::kAllDatabases, once started
+  std::uint64_t seals_ = 0;           // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
   // It has started, and is not in the outbox yet. No write starts behind it.
   bool is_deferred_ = false;

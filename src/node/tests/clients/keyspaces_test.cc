@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {
@@ -38,6 +39,7 @@ constexpr std::uint32_t kFirst = 14;  // behind those of main and fast
 TEST(OrderedKeyspace, FlushAllFromADatabaseThatIsDroppedMeanwhileHasAnUnknownOutcome) {
   TestCluster cluster(3);
   cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
   ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE db5"), "OK");
   const auto conn = cluster.connect(1);
   cluster.send(1, conn, words("SELECT 5"));
@@ -47,6 +49,82 @@ TEST(OrderedKeyspace, FlushAllFromADatabaseThatIsDroppedMeanwhileHasAnUnknownOut
   }
   cluster.run_for(2s);
   EXPECT_THAT(cluster.replies(1, conn), ElementsAre("OK", StartsWith("-UNKNOWN"), "OK", "1"));
+}
+
+// Partition N + 1 belongs to database N.
+class ManyDatabases : public testing::Test {
+ protected:
+  static constexpr std::uint32_t kDatabases = 8;
+  static constexpr Duration kRoundTrip = 100ms;
+
+  void SetUp() override {
+    cluster_.wait_leader();
+    cluster_.run_for(3s);
+  }
+  void delay_links() {
+    for (const std::uint32_t from : {1, 2, 3}) {
+      for (const std::uint32_t to : {1, 2, 3}) {
+        cluster_.delays[{NodeId(from), NodeId(to)}] = kRoundTrip / 2;
+      }
+    }
+    cluster_.run_for(3s);
+  }
+  const raft::Raft& group(std::uint32_t database) {
+    return *cluster_.node(1).node->group(PartitionId(database + 1));
+  }
+  std::string ask(std::uint32_t node, std::uint32_t database, const std::string& line) {
+    return TestClient(cluster_, node, std::to_string(database)).ask(line);
+  }
+
+  TestCluster cluster_{3, 1, [](Options& options) {
+                         options.main.partitions = 1;
+                         options.databases = kDatabases;
+                       }};
+};
+
+TEST_F(ManyDatabases, FlushAllLogsNothingInEmptyOnes) {
+  ASSERT_EQ(ask(1, 3, "SET k v"), "OK");
+  const auto entries = [this] {
+    cluster_.run_for(200ms);
+    std::uint64_t sum = 0;
+    for (std::uint32_t database = 0; database < kDatabases; ++database) {
+      sum += group(database).last_index().value();
+    }
+    return sum;
+  };
+  const auto before = entries();
+  ASSERT_EQ(ask(1, 0, "FLUSHALL"), "OK");
+  EXPECT_THAT(entries() - before, AnyOf(2U, 3U)) << "3 if a round was the last to finish";
+  EXPECT_EQ(ask(2, 3, "DBSIZE"), "0");
+}
+
+TEST_F(ManyDatabases, FlushAllEmptiesOneThatOnlyLooksEmpty) {
+  const auto leader = group(3).leader().value();
+  const auto lagging = leader % 3 + 1;
+  TestClient client(cluster_, lagging, "0");
+  cluster_.deaf.emplace(NodeId(lagging), PartitionId(4));
+  ASSERT_EQ(ask(leader, 3, "SET k v"), "OK");
+  cluster_.deaf.clear();
+  EXPECT_EQ(client.ask("FLUSHALL"), "OK");
+  EXPECT_EQ(ask(leader, 3, "DBSIZE"), "0");
+}
+
+TEST_F(ManyDatabases, FlushAllDoesNothingAtAnIsolatedNode) {
+  cluster_.isolate(1);
+  cluster_.run_for(3s);
+  EXPECT_THAT(ask(1, 0, "FLUSHALL"), StartsWith("-NOLEADER"));
+}
+
+TEST_F(ManyDatabases, WorkRunsInAllOfThemAtOnce) {
+  for (std::uint32_t database = 0; database < kDatabases; ++database) {
+    ASSERT_EQ(ask(1, database, "SET k v"), "OK");
+  }
+  delay_links();
+  for (const auto* const line : {"FLUSHALL", "SCRIPT LOAD return(1)", "FUNCTION FLUSH"}) {
+    const auto began = cluster_.now().mono;
+    EXPECT_THAT(ask(1, 0, line), testing::Not(StartsWith("-")));
+    EXPECT_LT((cluster_.now().mono - began) / kRoundTrip, std::int64_t{kDatabases}) << line;
+  }
 }
 
 TEST(OrderedKeyspace, ServesEverythingThatMainServes) {
