@@ -473,6 +473,9 @@ const Row* Rows::random(std::uint64_t draw) const {
 
 bool Rows::free_slice(std::size_t count) {
   index_.reset();
+  if (groups_ == nullptr) {  // it has never had a row, or is freed already
+    return false;
+  }
   for (std::size_t freed = 0; free_at_ < kSlotCount; ++free_at_) {
     auto* const page = pages_[free_at_ / kPageSlots].get();
     if (page == nullptr) {
