@@ -62,7 +62,7 @@ inline constexpr Case kCases[] = {
     {"object", "ENCODING str"},
     {"memory", "USAGE hash"},
     {"sort sort_ro", "list ALPHA", kLinear},
-    {"scan", "0"},
+    {"scan", "0 COUNT 10"},
     {"keys", "none*", kLinear},
     {"kv.range", "PREFIX none", kLinear},
     {"randomkey dbsize kv.digest"},

@@ -258,7 +258,8 @@ Result<void> decode_scan(Args args, Command& command) {
     return fail(ErrorCode::kInvalidCursor);
   }
   command.number = static_cast<std::int64_t>(*cursor);
-  command.number2 = 10;
+  constexpr std::int64_t kDefaultCount = 100;  // Redis has 10, but there a call asks no other node
+  command.number2 = kDefaultCount;
   std::optional<ByteView> pattern;
   std::optional<ByteView> type;
   for (std::size_t i = 2; i < args.size(); i += 2) {

@@ -157,6 +157,23 @@ TEST(OrderedKeyspace, ServesEverythingThatMainServes) {
   EXPECT_EQ(TestClient(cluster, 1, "four").ask("DBSIZE"), "0");
 }
 
+TEST(OrderedKeyspace, AScanWithoutCountTakesOneCallForAHundredKeys) {
+  TestCluster cluster(1, 1, [](Options& options) { options.main.partitions = 1; });
+  cluster.wait_leader();
+  TestClient client(cluster, 1, "0");
+  std::string fill = "MSET";
+  for (int i = 0; i < 950; ++i) {
+    fill += " k" + std::to_string(i) + " v";
+  }
+  ASSERT_EQ(client.ask(fill), "OK");
+  int calls = 0;
+  for (std::string cursor; cursor != "0" && calls < 100; ++calls) {
+    const auto page = client.ask("SCAN " + (cursor.empty() ? "0" : cursor));
+    cursor = page.substr(2, page.find('"', 2) - 2);
+  }
+  EXPECT_EQ(calls, 10);
+}
+
 TEST(Databases, ANumberThatAnotherKeyspaceHasIsNotGivenAgain) {
   TestCluster cluster(3);
   cluster.wait_leader();
