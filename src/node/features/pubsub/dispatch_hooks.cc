@@ -129,7 +129,7 @@ void PubSubHooks::on_parsed(Session& session, Args args, Pending& pending) {
   }
   const auto& deps = deps_.requests;
   pending.upcoming =
-      deps.local.upcoming().add(session, form->kind, names, deps.partitions, pending.arrived);
+      deps.local.upcoming().add(session, form->kind, names, deps.partitions, deps.runtime);
   if (pending.upcoming != nullptr) {
     pending.upcoming->ticket = deps.relay.ticket();
     pending.upcoming->incidents = deps.relay.incidents();
@@ -159,7 +159,7 @@ RequestPtr PubSubHooks::barrier_for(Session& session, const Request& request) {
   const auto* const replica = id ? deps_.requests.partitions.find(*id) : nullptr;
   const bool needs_round = replica != nullptr && !RelayedLogs::covers(*replica) &&
                            (request.is_forwarded() || replica->raft().leader()) &&
-                           !last->start.is_reached(*id);
+                           !last->start->is_reached(*id);
   if (last->number() <= session.pubsub.awaited_subscription &&
       !(needs_round && request.is_forwarded())) {
     return nullptr;

@@ -27,7 +27,7 @@ void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent
 }
 
 void LoggedMessages::tick(Instant now) {
-  local_.upcoming().each([now](UpcomingSubscription& one) { one.start.update(now); });
+  local_.upcoming().each([now](UpcomingSubscription& one) { one.start->update(now); });
   for (auto& [conn, start] : early_) {
     start.update(now);
   }

@@ -1,7 +1,9 @@
 #include <gmock/gmock.h>
 
+#include "node/base/session/test_sessions.h"
 #include "node/features/pubsub/batch_stream.h"
 #include "node/features/pubsub/tracking_table.h"
+#include "node/features/pubsub/upcoming_subscriptions.h"
 
 namespace kvorum::node::pubsub_parts_test {
 namespace {
@@ -13,6 +15,29 @@ std::vector<std::uint64_t> sent_by(BatchSender& sender) {
   std::vector<std::uint64_t> sent;
   sender.drain([&](std::uint64_t seq, ByteView) { sent.push_back(seq); });
   return sent;
+}
+
+class SharedStart : public SessionFixture {
+ protected:
+  std::shared_ptr<UpcomingSubscription> subscribe(Session& subscriber) {
+    const ByteView name = "news";
+    return upcoming_.add(subscriber, TopicKind::kChannel, Args(&name, 1), partitions_, runtime);
+  }
+
+ private:
+  Partitions partitions_;
+  UpcomingSubscriptions upcoming_{[](TopicKind, ByteView, bool) {},
+                                  [](ConnId, TopicKind, ByteView) { return false; }};
+};
+
+TEST_F(SharedStart, OneServesTheSubscriptionsOfAConnectionInOneIteration) {
+  const auto first = subscribe(session);
+  const auto second = subscribe(session);
+  EXPECT_EQ(first->start, second->start);
+  runtime.drain(out);
+  const auto later = subscribe(session);
+  EXPECT_NE(later->start, second->start);
+  EXPECT_NE(subscribe(open_session())->start, later->start);
 }
 
 TEST(BatchSender, KeepsToItsWindowResendsAndGivesUp) {

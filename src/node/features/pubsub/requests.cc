@@ -64,7 +64,7 @@ std::optional<Error> SubscriptionBarrier::cancel(Session& session) {
     std::set<ConnId> in_doubt;
     for (const auto* one = upcoming.last_of_client(session, number_); one != nullptr;
          one = upcoming.last_of_client(session, one->number() - 1)) {
-      if (!one->names.empty() && !one->start.is_reached(*in_log_)) {
+      if (!one->names.empty() && !one->start->is_reached(*in_log_)) {
         in_doubt.insert(one->session.id);
       }
     }
@@ -87,7 +87,7 @@ SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, const SubscribeForm& 
 Result<void> SubscribeRequest::start(Session& session, const Command&) {
   upcoming_ = session.queue.front().upcoming;
   if (upcoming_ != nullptr) {
-    start_ = {upcoming_, &upcoming_->start};
+    start_ = upcoming_->start;
     return {};
   }
   // Only a subscription needs certainty. Its end waits for the messages that this node knows of,

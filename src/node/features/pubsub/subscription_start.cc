@@ -17,6 +17,7 @@ void SubscriptionStart::update(Instant now) {
     start_rounds(now);
     has_all_partitions_ = true;
   }
+  is_reached_ = is_reached();
 }
 
 bool SubscriptionStart::is_reached(PartitionId id) const {
@@ -30,8 +31,8 @@ bool SubscriptionStart::is_reached(PartitionId id) const {
 }
 
 bool SubscriptionStart::is_reached() const {
-  return has_all_partitions_ && std::all_of(rounds_.begin(), rounds_.end(),
-                                            [this](auto round) { return is_reached(round.first); });
+  const auto has_reached = [this](auto round) { return is_reached(round.first); };
+  return is_reached_ || (has_all_partitions_ && std::ranges::all_of(rounds_, has_reached));
 }
 
 bool SubscriptionStart::precedes(PartitionId id, Index index) const {

@@ -31,6 +31,7 @@ class SubscriptionStart {
   ConnId conn_;
   std::map<PartitionId, std::uint64_t> rounds_;
   bool has_all_partitions_ = false;
+  bool is_reached_ = false;  // as of the last update(), for the commands that share it
 };
 
 }  // namespace kvorum::node

@@ -57,12 +57,12 @@ void UpcomingSubscriptions::each(const Visit& visit) const {
 
 std::shared_ptr<UpcomingSubscription> UpcomingSubscriptions::add(Session& session, TopicKind kind,
                                                                  Args names, Partitions& partitions,
-                                                                 Instant now) {
+                                                                 const Runtime& runtime) {
   constexpr auto kLinkBytes = kTreeNodeBytes<std::pair<std::uint64_t, void*>>;
   const auto limit = std::min(kMaxNameBytes, session.account->memory().limit() / 8);
   const auto rounds = static_cast<std::size_t>(std::distance(partitions.begin(), partitions.end()));
-  auto bytes = sizeof(UpcomingSubscription) + kTreeNodeBytes<decltype(all_)::value_type> +
-               rounds * kLinkBytes;
+  auto bytes = sizeof(UpcomingSubscription) + sizeof(SubscriptionStart) +
+               kTreeNodeBytes<decltype(all_)::value_type> + rounds * kLinkBytes;
   for (const auto name : names) {
     bytes += kTreeNodeBytes<Bytes> + string_bytes(name.size()) + kLinkBytes;
     if (name_bytes_ + bytes > limit) {  // before a long pattern is compiled
@@ -74,8 +74,8 @@ std::shared_ptr<UpcomingSubscription> UpcomingSubscriptions::add(Session& sessio
   if (name_bytes_ + bytes > limit || !session.account->has_room(2 * bytes)) {
     return nullptr;
   }
-  auto added = std::make_shared<UpcomingSubscription>(
-      session, kind, SubscriptionStart(partitions, session.id, now));
+  auto added = std::make_shared<UpcomingSubscription>(session, kind,
+                                                      start_for(session.id, partitions, runtime));
   added->owner = this;
   added->key = upcoming_key(session, ++last_number_);
   added->names_charge.set(bytes);
@@ -90,6 +90,19 @@ std::shared_ptr<UpcomingSubscription> UpcomingSubscriptions::add(Session& sessio
   return added;
 }
 
+// An iteration reads its requests before it starts any round, so these rounds follow all of them.
+std::shared_ptr<SubscriptionStart> UpcomingSubscriptions::start_for(ConnId conn,
+                                                                    Partitions& partitions,
+                                                                    const Runtime& runtime) {
+  auto start = last_start_.start.lock();
+  if (start == nullptr || last_start_.conn != conn ||
+      last_start_.iteration != runtime.iteration()) {
+    start = std::make_shared<SubscriptionStart>(partitions, conn, runtime.now().mono);
+    last_start_ = {conn, runtime.iteration(), start};
+  }
+  return start;
+}
+
 std::set<ConnId> UpcomingSubscriptions::hold(const Publication& message,
                                              const MessageOrigin& origin) {
   std::set<ConnId> full;
@@ -100,7 +113,7 @@ std::set<ConnId> UpcomingSubscriptions::hold(const Publication& message,
       // What the connection itself publishes now precedes the subscription in its pipeline.
       const auto conn = upcoming->session.id;
       if (conn == origin.publisher || is_subscribed_(conn, kind, name) ||
-          (origin.index && !upcoming->start.precedes(origin.partition, origin.index))) {
+          (origin.index && !upcoming->start->precedes(origin.partition, origin.index))) {
         continue;
       }
       if (upcoming->held_charge.bytes() + bytes > kMaxHeldBytes) {

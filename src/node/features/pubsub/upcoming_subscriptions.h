@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/base/runtime.h"
 #include "node/base/session/session.h"
 #include "node/features/pubsub/subscription_start.h"
 #include "node/features/pubsub/topics.h"
@@ -45,7 +46,8 @@ struct UpcomingSubscription {
     std::shared_ptr<const Message> message;
   };
 
-  UpcomingSubscription(Session& its_session, TopicKind its_kind, SubscriptionStart its_start)
+  UpcomingSubscription(Session& its_session, TopicKind its_kind,
+                       std::shared_ptr<SubscriptionStart> its_start)
       : session(its_session), kind(its_kind), start(std::move(its_start)) {}
   UpcomingSubscription(const UpcomingSubscription&) = delete;
   UpcomingSubscription& operator=(const UpcomingSubscription&) = delete;
@@ -57,7 +59,7 @@ struct UpcomingSubscription {
 
   Session& session;
   TopicKind kind;
-  SubscriptionStart start;
+  std::shared_ptr<SubscriptionStart> start;
   UpcomingSubscriptions* owner = nullptr;  // null once it is abandoned
   Key key;
   std::set<Bytes> names;  // empty once it has taken effect
@@ -94,9 +96,10 @@ class UpcomingSubscriptions {
   const Table& table() const { return table_; }
   void each(const Visit& visit) const;
 
-  // Starts its ReadIndex rounds. Returns null if there is no room for the names.
+  // Starts its ReadIndex rounds, unless its connection has done so in this event-loop iteration.
+  // Returns null if there is no room for the names.
   std::shared_ptr<UpcomingSubscription> add(Session& session, TopicKind kind, Args names,
-                                            Partitions& partitions, Instant now);
+                                            Partitions& partitions, const Runtime& runtime);
   // Returns the connections that have exceeded kMaxHeldBytes.
   std::set<ConnId> hold(const Publication& message, const MessageOrigin& origin);
   // It has taken effect, and its held messages have been delivered.
@@ -110,6 +113,14 @@ class UpcomingSubscriptions {
   void on_read(const Session& session, std::uint64_t through);
 
  private:
+  struct LastStart {
+    ConnId conn;
+    std::uint64_t iteration = 0;
+    std::weak_ptr<SubscriptionStart> start;
+  };
+
+  std::shared_ptr<SubscriptionStart> start_for(ConnId conn, Partitions& partitions,
+                                               const Runtime& runtime);
   void erase_names(UpcomingSubscription& upcoming);
 
   OnChange on_change_;
@@ -118,6 +129,7 @@ class UpcomingSubscriptions {
   Table table_;
   std::size_t name_bytes_ = 0;
   std::uint64_t last_number_ = 0;
+  LastStart last_start_;
 };
 
 }  // namespace kvorum::node
