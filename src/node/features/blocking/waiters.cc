@@ -415,6 +415,9 @@ void Waiters::send_pop(Waiter& waiter, const Command& command) {
   waiter.seals = outbox.seals();
   outbox.push(command, outbox_owner(waiter));
   waiter.open_commands = outbox.open_commands();
+  if (waiter.source) {  // it has a grant
+    waiter.replica->proposer().on_follow_up();
+  }
 }
 
 bool Waiters::withdraw(const Waiter& waiter) {

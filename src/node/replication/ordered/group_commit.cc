@@ -1,6 +1,7 @@
 #include "node/replication/ordered/group_commit.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace kvorum::node {
 namespace {
@@ -34,6 +35,16 @@ void GroupCommit::on_finished(std::optional<Instant> started, std::uint64_t comm
     expected_ = 0;
   }
   expected_until_ = now + std::min(took / kGatherPart, kGatherMost);
+  if (const auto follow_up = std::exchange(last_follow_up_, std::nullopt)) {
+    clients_return_ = submitted_ > *follow_up;
+  }
+}
+
+void GroupCommit::on_follow_up() {
+  last_follow_up_ = submitted_;
+  if (clients_return_) {
+    expected_ = std::max(expected_, submitted_ + 1);
+  }
 }
 
 Instant GroupCommit::next_start(Instant now, Duration usual) const {

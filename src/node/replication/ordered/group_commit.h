@@ -20,6 +20,10 @@ class GroupCommit {
   // A partition has applied all its runs, and has answered `commands` with the last of them.
   void on_finished(std::optional<Instant> started, std::uint64_t commands, Duration took,
                    Instant now);
+  // The last submitted command is a consequence of an earlier round, as a blocked client's pop is
+  // of a push. If the clients came back during the previous one, it waits briefly to share their
+  // run.
+  void on_follow_up();
   // When a partition whose runs usually take that long may start one.
   Instant next_start(Instant now, Duration usual) const;
 
@@ -30,6 +34,8 @@ class GroupCommit {
   std::uint64_t submitted_at_start_ = 0;
   std::uint64_t expected_ = 0;  // `submitted_` once the answered clients have come back
   Instant expected_until_ = Instant::min();
+  std::optional<std::uint64_t> last_follow_up_;  // `submitted_` after it, until its round is done
+  bool clients_return_ = false;
 };
 
 }  // namespace kvorum::node

@@ -60,6 +60,28 @@ TEST_F(GroupCommitTest, WaitsBrieflyForAnsweredClientsIfOthersHaveCome) {
   EXPECT_TRUE(may_start(done));
 }
 
+TEST_F(GroupCommitTest, AFollowUpWaitsOnlyIfTheClientsCameBackDuringTheLast) {
+  auto now = kStart;
+  const auto run_round = [&](std::uint64_t arriving) {
+    const auto started = now += 1s;
+    commit_.on_started(started, true);
+    submit(arriving);
+    finish(1, now += kUsual, started);
+  };
+  const auto follow_up_waits = [&] {
+    run_round(0);
+    submit(1);
+    commit_.on_follow_up();
+    return !may_start(now);
+  };
+  EXPECT_FALSE(follow_up_waits());
+  run_round(1);
+  EXPECT_TRUE(follow_up_waits());
+  EXPECT_TRUE(may_start(now + kUsual / 4));
+  run_round(0);
+  EXPECT_FALSE(follow_up_waits());
+}
+
 TEST_F(GroupCommitTest, ASingleClientNeverWaits) {
   submit(10);
   commit_.on_started(kStart, true);

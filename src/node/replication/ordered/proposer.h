@@ -50,6 +50,8 @@ class Proposer {
   void on_transfer(NodeId peer, Now now);
   // The commands after `done_before` were applied in this iteration.
   void on_applied(std::uint64_t done_before, Now now);
+  // For the outbox's last command, see GroupCommit::on_follow_up().
+  void on_follow_up() { commit_->on_follow_up(); }
   // On the leader: proposes nothing for that much longer.
   void delay(Duration time);
   // The same for a moment, if there is anything to propose.

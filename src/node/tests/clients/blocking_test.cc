@@ -82,6 +82,24 @@ struct BlockingTest : testing::Test {
   std::uint32_t other = 0;
 };
 
+TEST_F(BlockingTest, APopSharesItsEntryWithTheNextPushOfASteadyProducer) {
+  constexpr std::size_t kJobs = 20;
+  std::vector<Client> workers;
+  workers.reserve(kJobs);
+  for (std::size_t i = 0; i < kJobs; ++i) {
+    workers.push_back(block(leader, "BLPOP jobs 0"));
+  }
+  TestClient producer(cluster, leader, "0");
+  const auto before = log_size();
+  for (std::size_t i = 0; i < kJobs; ++i) {
+    ASSERT_EQ(producer.ask("RPUSH jobs " + std::to_string(i)), "1");
+  }
+  for (std::size_t i = 0; i < kJobs; ++i) {
+    EXPECT_EQ(reply(workers[i]), R"(["jobs" ")" + std::to_string(i) + R"("])");
+  }
+  EXPECT_LE(log_size() - before, kJobs + 4);
+}
+
 TEST_F(BlockingTest, EveryFormWakesUp) {
   const std::vector<std::array<std::string, 3>> cases = {
       {"BLPOP x q 0", "RPUSH q a b", R"(["q" "a"])"},
