@@ -21,6 +21,7 @@ FeedWatch::FeedWatch(const Command& command, const kv::StreamRead& read, kv::Str
       prefix_(read.prefix.value_or(ByteView())),
       id_argument_(read.first_id),
       count_(read.count),
+      first_position_(after),
       position_(after),
       stored_position_(after) {
   demand_.count = 0;

@@ -36,6 +36,7 @@ class FeedWatch final : public BlockingCommand {
   ByteView prefix() const { return prefix_; }
   // No entry between its position and `id` concerns it.
   void skip_to(kv::StreamId id) { position_ = std::max(position_, id); }
+  bool has_advanced() const { return position_ != first_position_; }
   // Writes the position into command().
   void store_position();
   // The recorded reply at its timeout: the position, as an entry without fields.
@@ -49,6 +50,7 @@ class FeedWatch final : public BlockingCommand {
   Bytes prefix_;
   std::size_t id_argument_;
   std::size_t count_;
+  kv::StreamId first_position_;
   kv::StreamId position_;
   kv::StreamId stored_position_;
   std::size_t skipped_ = 0;

@@ -318,7 +318,7 @@ void Waiters::block(Waiter& waiter) {
 }
 
 void Waiters::close(Waiter& waiter) {
-  if (is_lane(waiter.conn)) {
+  if (is_lane(waiter.conn) || withdraw_watch(waiter)) {
     return finish(waiter, Error{ErrorCode::kMoved, {}});
   }
   enter(waiter, Waiter::Phase::kBlocked, Instant::max());

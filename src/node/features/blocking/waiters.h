@@ -177,6 +177,8 @@ class Waiters final : public WriteListener {
   void inspect_reader(Waiter& waiter);
   void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
   void remove_reader(const Waiter& waiter);
+  // Returns whether it is a watch whose position has advanced. No further entry wakes it.
+  bool withdraw_watch(const Waiter& waiter);
   void finish_reader(Waiter& waiter);
   void wake_readers();
 

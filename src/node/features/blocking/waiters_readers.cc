@@ -82,8 +82,22 @@ void Waiters::remove_reader(const Waiter& waiter) {
   }
 }
 
+bool Waiters::withdraw_watch(const Waiter& waiter) {
+  const auto* const watch = waiter.command->as_feed_watch();
+  if (watch == nullptr) {
+    return false;
+  }
+  remove_reader(waiter);
+  return watch->has_advanced();
+}
+
 void Waiters::finish_reader(Waiter& waiter) {
   const auto* const watch = waiter.command->as_feed_watch();
+  // After these errors it would be repeated from its first position, which may be trimmed by now.
+  if (watch != nullptr && watch->has_advanced() && waiter.error &&
+      (waiter.error->code == ErrorCode::kNoLeader || waiter.error->code == ErrorCode::kMoved)) {
+    waiter.error.reset();
+  }
   if (watch != nullptr && !waiter.error && !waiter.may_read) {
     waiter.reply = watch->position_reply();
   }

@@ -101,6 +101,21 @@ TEST_F(FeedWatches, ThePositionOutlivesTrimmingOnEveryNode) {
   }
 }
 
+TEST_F(FeedWatches, AWatchThatLosesTheLeaderReturnsItsAdvancedPosition) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  const auto at = follower();
+  const auto client = watch(at, "quiet", last_id());
+  cluster->run_for(200ms);
+  expect_ok("SET other v");
+  const auto end = last_id();
+  cluster->run_for(200ms);
+  ASSERT_TRUE(waits(client));
+  cluster->isolate(at);
+  cluster->run_for(20s);
+  EXPECT_EQ(client.last(), position_reply(end));
+}
+
 TEST_F(FeedWatches, ALongBacklogOfOtherKeysIsSkipped) {
   start_single(1);
   expect_ok("KV.FEED CREATE changes");
