@@ -58,6 +58,9 @@ std::optional<long double> parse_float(ByteView text) {
 
 std::optional<double> parse_double(ByteView text) {
   work::charge(work::kElementNs);
+  if (text.size() >= kMaxFloatText) {
+    return std::nullopt;  // even if it is a small integer after many zeros
+  }
   // Leading zeros are allowed, and "-0" keeps its sign.
   if (const auto integer = parse_number<std::int64_t>(text);
       integer && (*integer != 0 || text.front() != '-')) {

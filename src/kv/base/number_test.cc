@@ -33,6 +33,8 @@ TEST(Scores, AcceptTheNotationsOfRedis) {
   EXPECT_EQ(parse_double("0x10"), 16.0);
   EXPECT_EQ(parse_double("000000012345"), 12345.0);
   EXPECT_EQ(parse_double("-007"), -7.0);
+  EXPECT_EQ(parse_double(Bytes(5118, '0') + "7"), 7.0);
+  EXPECT_FALSE(parse_double(Bytes(5119, '0') + "7"));
   EXPECT_TRUE(std::signbit(parse_double("-00").value_or(0)));
   EXPECT_EQ(parse_double("1e-310"), 1e-310);
   for (const auto* text : {"", " 1.5", "1.5 ", "1e", "nan", "1e999", "1e-999"}) {
