@@ -42,7 +42,7 @@ bool has_large_output(const Command& one, const cmd::CommandSpec& spec) {
 // Whether it can need much more than the size of its keys and arguments.
 bool multiplies_data(const Command& one, const cmd::CommandSpec& spec) {
   const auto memory = spec.behavior.memory;
-  return memory == cmd::Memory::kSort || spec.name == "lcs" || spec.name == "restore" ||
+  return memory == cmd::Memory::kSort || spec.has(cmd::kMultipliesData) ||
          (memory == cmd::Memory::kRandom && one.args.size() > 1 && one.args[1].starts_with('-'));
 }
 
@@ -208,7 +208,7 @@ bool walks_all_keys(const Command& one) {
 
 bool is_point_access(const Command& one) {
   const auto& spec = cmd::spec_of(one);
-  return spec.behavior.reach == cmd::Reach::kPerArgument && !spec.name.starts_with("zremrange") &&
+  return spec.behavior.reach == cmd::Reach::kPerArgument && !spec.has(cmd::kRemovesRange) &&
          (spec.behavior.memory == cmd::Memory::kSmall || names_elements(spec));
 }
 

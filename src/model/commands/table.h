@@ -95,6 +95,9 @@ enum Flag : std::uint32_t {
   // Its subcommand rows are complete and have arities, which the parser checks.
   kStrictSubcommands = 1 << 24,
   kNoTouch = 1 << 25,  // a read that eviction does not count as a use of the key
+  // For the size of a transaction (kv/commands/transaction_size.h), so part of the log format.
+  kMultipliesData = 1 << 17,  // it can need much more memory than its keys and arguments take
+  kRemovesRange = 1 << 18,    // two arguments can name any number of elements
   // Optional shortcuts for common commands.
   kShortReply = 1 << 26,      // a write whose reply is always short
   kKnownReplySize = 1 << 27,  // a read without kFast that needs no fiber if its reach is small
