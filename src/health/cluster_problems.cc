@@ -13,6 +13,7 @@ namespace kvorum::status {
 namespace {
 
 constexpr std::size_t kMaxHealingNotes = 3;
+constexpr std::size_t kMaxDescribedQueues = 3;
 constexpr const char* kEnableHealing =
     "To turn healing on, run `CONFIG SET replace-replicas-after 10m`.";
 
@@ -88,10 +89,31 @@ void add_key_limit(const HealthFacts& facts, const Presence& presence,
   }
 }
 
+// A keyspace with job queues refuses fewer writes than the limit's problem says.
+void describe_refusals(const HealthFacts& facts, bool are_workers_paused, Problem& limit) {
+  std::size_t described = 0;
+  for (const auto& keyspace : facts.keyspaces) {
+    if (!keyspace.refused_writes.empty() && described < kMaxDescribedQueues &&
+        (limit.keyspaces.empty() || std::ranges::contains(limit.keyspaces, keyspace.name))) {
+      append_sentence(limit.effect, fmt::format("In keyspace '{}', that applies to {}.",
+                                                keyspace.name, keyspace.refused_writes));
+      ++described;
+    }
+  }
+  append_sentence(limit.effect,
+                  described > 0 && !are_workers_paused ? "Workers still get jobs." : "");
+}
+
 // Follows the problems of the limits, which name their own remedies.
 void add_paused_workers(const HealthFacts& facts, std::vector<Problem>& problems) {
   const auto nodes = members_where(
       facts, [](const NodeFacts& node) { return has_alarm(node, Condition::kWorkersPaused); });
+  for (auto& problem : problems) {
+    if (problem.kind == "disk-full" || problem.kind == "database-full" ||
+        problem.kind == "key-limit") {
+      describe_refusals(facts, !nodes.empty(), problem);
+    }
+  }
   if (nodes.empty()) {
     return;
   }
@@ -111,8 +133,10 @@ void add_paused_workers(const HealthFacts& facts, std::vector<Problem>& problems
       {"workers-paused", kCritical,
        sentence(fmt::format("workers are paused at {}, because {} has no room for a job's outcome",
                             name_nodes(nodes), fmt::join(limits, " or "))),
-       "Blocking pops wait, and the jobs stay queued.",
-       "Delete keys, or add room there. The workers then continue by themselves.", nodes});
+       "Blocking pops wait, scripts that take a job fail, and the jobs stay queued.",
+       "Delete keys, such as finished jobs and their results, or add room there. The workers "
+       "continue by themselves when less than 40% of their reserve is in use.",
+       nodes});
 }
 
 const char* obstacle_remedy(ByteView obstacle) {

@@ -112,7 +112,8 @@ struct KeyspaceFacts {
   std::optional<std::uint64_t> bytes;
   std::uint64_t limit_bytes = 0;  // 0: none
   bool has_own_limit = false;
-  bool is_full = false;  // at that limit, with nothing to evict
+  bool is_full = false;        // at that limit, with nothing to evict
+  std::string refused_writes;  // in words, if it is at any limit and has a reserve for workers
 };
 
 struct MoveFacts {

@@ -231,6 +231,20 @@ TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {
   EXPECT_THAT(health().problems[1].remedy, HasSubstr("Repair the links of node 3"));
 }
 
+TEST_F(Assessment, AFullQueueSaysWhichWritesAreRefusedAndWhetherWorkersGetJobs) {
+  facts_.keyspaces[0].is_full = true;
+  EXPECT_EQ(worst().effect, "Writes that add data are refused with -OOM.");
+  facts_.keyspaces[0].refused_writes = "all enqueues";
+  const std::string refused =
+      "Writes that add data are refused with -OOM. In keyspace 'main', that applies to all "
+      "enqueues.";
+  EXPECT_EQ(worst().effect, refused + " Workers still get jobs.");
+  node(2).summary.alarms = parse_alarms("workers-paused");
+  EXPECT_EQ(kinds(), "database-full workers-paused");
+  EXPECT_EQ(worst().effect, refused);
+  EXPECT_THAT(health().problems[1].remedy, HasSubstr("less than 40% of their reserve"));
+}
+
 TEST_F(Assessment, ANoteDoesNotDegradeTheCluster) {
   facts_.notes = {"the certificate expires soon"};
   EXPECT_EQ(worst().kind, "note");

@@ -27,7 +27,8 @@ struct AlarmText {
 
 constexpr AlarmText kAlarmTexts[] = {
     {Condition::kDiskFull, "disk-full", kCritical, "a full disk",
-     "Writes are refused with -DISKFULL.", "Free disk space, enlarge the volume, or delete keys."},
+     "Writes are refused with -DISKFULL, unless they delete data or fit the workers' reserve.",
+     "Free disk space, enlarge the volume, or delete keys."},
     {Condition::kIntegrity, "quarantine", kCritical, "a damaged or diverged replica",
      "It is repaired once a majority has equal data.",
      "Start any nodes that are down. If the alarm stays, find the partition in `KV.STATUS`, and "

@@ -152,10 +152,10 @@ enum CommandFlag : std::int32_t {
   kConfirmed = 1 << 4,   // XREAD: this replica has every change that the caller can have seen
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kOnlyLoads = 1 << 4,   // EVAL, kCacheScript: SCRIPT LOAD in a transaction, from version 7 on
-  // A transaction or KV.ONCE, on its way to the leader: its keyspace is at its own maxmemory, so
-  // the leader evaluates it, and undoes it if it adds too much. Applying an entry ignores it.
+  // A transaction or KV.ONCE, on its way to the leader: its keyspace is at maxmemory, so the leader
+  // evaluates it, and undoes it if it adds too much. Applying an entry ignores it.
   kLimitsGrowth = 1 << 4,
-  kUsesReserve = 1 << 5,  // with kLimitsGrowth: up to the ceiling
+  kUsesReserve = 1 << 5,  // with kLimitsGrowth, for a leader of cluster version 21
   // XGROUP, XREADGROUP, XCLAIM, XAUTOCLAIM and kCreateFeed, from cluster version 21 on.
   kFeedRules21 = 1 << 5,
   kChecksIdleTime = 1 << 5,  // OBJECT, from cluster version 21 on
@@ -194,8 +194,13 @@ enum CommandFlag : std::int32_t {
   kRestoresDeadline = 1 << 21,
   // RESTORE, and a script for its calls, from cluster version 22 on.
   kRestoresAllVersions = 1 << 22,
+  // The next three are for the leader's evaluation, from cluster version 22 on. Applying an entry
+  // ignores them.
+  kChecksGrowth = 1 << 23,  // kLimitsGrowth for any other write
+  kByNewcomer = 1 << 24,    // these two hold a kv::Writer
+  kByWorker = 1 << 25,
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 23,
+  kFirstUnknownFlag = 1 << 26,
 };
 
 // The highest that the maximum size of a value can be set to.
@@ -249,7 +254,8 @@ inline std::size_t value_limit_of(const Command& command, std::size_t configured
 }
 
 inline bool limits_growth(const Command& command) {
-  return (is_transaction(command.op) || is_once(command.op)) && command.has(kLimitsGrowth);
+  return command.has(is_transaction(command.op) || is_once(command.op) ? kLimitsGrowth
+                                                                       : kChecksGrowth);
 }
 inline bool may_exceed_memory(const Command& command) {
   return (is_transaction(command.op) || is_once(command.op)) && command.has(kMayExceedMemory);

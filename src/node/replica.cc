@@ -73,9 +73,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_reads = &eviction_.access;
   options_.kv.script_directory = &ordered_.script_directory;
-  admission_.limit_scripts(options_.kv);
+  admission_.limit_evaluations(options_.kv);
   blocking_.waiters.pause_while(
-      [this](PartitionId id) { return admission_.workers.pause_of(id).has_value(); });
+      [this](PartitionId id) { return admission_.workers.check_pause(id); });
   define_command_limits(cluster_.settings, options_);
   memory_.add(partitions_);
   memory_.add(scripts_.cache);
@@ -234,6 +234,7 @@ void Replica::drain(Output& out, Now now) {
   sessions_.throttle(partitions_.outbox_bytes());
   memory_.drain(out, pubsub_.relay.backlog_bytes(), sessions_.memory().limit());
   admission_.key_limit.drain();
+  admission_.workers.drain();
   // Send.
   cluster_.bootstrap.vouch(out);
   cluster_.faults.drain(out, now);

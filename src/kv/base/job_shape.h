@@ -1,45 +1,94 @@
 // What writes do to a job queue, judged by their commands (node/features/admission/workers.h).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
-#include <optional>
 
-#include "model/calls.h"
-#include "model/transaction.h"
+#include "model/command.h"
+#include "model/commands/table.h"
 
 namespace kvorum::kv {
 
+// Who sends a write. The client's node decides that, and tells the host and the leader.
 enum class Writer : std::uint8_t {
-  kProducer,    // it enqueues, and removes nothing
-  kOther,       // it may store a job's result
-  kBookkeeper,  // it updates hashes, sets or sorted sets, takes a lock, or also removes data
-  kConsumer,    // a script that removes or moves data
-  kFinisher,    // a script that ends a running job (kv/base/job_libraries.h)
+  kOther,
+  kNewcomer,  // no worker either, but it has written little since the limit was reached
+  kWorker,
+  kHolder,  // it puts back a job. For a script: its connection has popped
 };
 
-struct ScriptEffect {
-  Writer writer;
-  bool takes_job;
-  bool adds_keys;
-  bool adds_data;
-  std::optional<std::uint64_t> bytes;  // the partition's new size, if it began at maxmemory
+inline Writer writer_of(const Command& command) {
+  return static_cast<Writer>((command.flags & (kByNewcomer | kByWorker)) / kByNewcomer);
+}
+inline void set_writer(Command& command, Writer writer) {
+  command.flags &= ~std::uint32_t{kByNewcomer | kByWorker};
+  command.flags |= static_cast<std::uint32_t>(writer) * kByNewcomer;
+}
+
+inline bool takes_job(const cmd::CommandSpec& spec) {
+  return spec.queue_use == cmd::QueueUse::kPop || spec.queue_use == cmd::QueueUse::kTake;
+}
+
+// What the commands of one write for which takes_job() holds have done.
+struct Taken {
+  bool has_popped = false;  // also if it found nothing
+  bool has_removed = false;
+  std::uint32_t bytes = 0;
 };
 
-inline bool is_pop(const cmd::CommandSpec& spec) {
-  return (spec.has(cmd::kWrite) && spec.has(cmd::kBlocking)) ||
-         (spec.group == cmd::Group::kList && spec.behavior.growth == cmd::Growth::kMove) ||
-         (spec.behavior.frees == cmd::Frees::kYes && spec.group != cmd::Group::kSet &&
-          spec.name.find("pop") != ByteView::npos);
-}
+// Of a command, a transaction or a script.
+struct JobShape {
+  enum class Kind : std::uint8_t { kEnqueue, kRegistration, kOther };
+  // A sorted set below this size may be a list of workers.
+  static constexpr std::size_t kSmallSetBytes = 1024;
 
-inline bool is_push(const cmd::CommandSpec& spec) {
-  return spec.group == cmd::Group::kList && spec.behavior.growth == cmd::Growth::kArguments;
-}
+  // `set_bytes` is the size of its key after a ZADD. Transactions use ZADD to record running jobs.
+  void add(const cmd::CommandSpec& spec, std::size_t set_bytes, bool is_in_transaction) {
+    using enum cmd::QueueUse;
+    const auto use = spec.queue_use;
+    const bool schedules = use == kSchedule && !is_in_transaction;
+    enqueues = enqueues || use == kPush || (schedules && set_bytes >= kSmallSetBytes);
+    registers = registers || schedules;
+    appends = appends || use == kAppend;
+    adds_other = adds_other || (use != kAppend && spec.has(cmd::kDenyOom));
+    pops = pops || use == kPop;
+    removes = removes || takes_job(spec) || use == kRelease;
+  }
+  Kind kind() const {
+    if (removes) {
+      return Kind::kOther;
+    }
+    if (enqueues || (appends && !adds_other)) {
+      return Kind::kEnqueue;
+    }
+    return registers ? Kind::kRegistration : Kind::kOther;
+  }
 
-// Also inside a transaction.
-inline bool has_push(const Command& write) {
-  const auto is_other = [](const Command& one) { return !is_push(cmd::spec_of(one)); };
-  return !(is_transaction(write.op) ? each_command(write, is_other) : is_other(write));
-}
+  bool enqueues = false;
+  bool registers = false;
+  bool appends = false;
+  bool adds_other = false;  // than by XADD
+  bool pops = false;
+  bool removes = false;
+  bool has_script = false;
+};
+
+// The state of a partition's limits before an evaluated command.
+struct LimitState {
+  bool is_reached = false;  // any of them
+  bool has_reserve = false;
+  bool refuses_like_redis = false;  // at the shared maxmemory, without a reserve
+};
+
+// What an evaluated command has done while a limit is reached.
+struct WriteEffect {
+  JobShape shape;  // of the calls that have changed something
+  Writer writer = Writer::kOther;
+  LimitState limits;
+  bool ignores_maxmemory = false;
+  bool adds_keys = false;
+  std::uint64_t bytes_before = 0;  // the partition's logical size
+  std::uint64_t bytes = 0;
+};
 
 }  // namespace kvorum::kv

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
+#include "kv/base/job_shape.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -38,7 +39,6 @@ class NodeHost;
 class ScriptDirectory;
 class Subscribers;
 struct Lookups;
-struct ScriptEffect;
 
 struct Options {
   std::size_t max_value_bytes = std::size_t{16}
@@ -68,13 +68,10 @@ struct Options {
   const NodeHost* node = nullptr;
   ScriptReadObserver* script_reads = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
-  // The error if maxmemory is reached, and nothing can be evicted, when the partition has this
-  // logical size. Only an evaluation consults it.
-  std::function<std::optional<Error>(PartitionId, std::uint64_t bytes, bool uses_reserve)>
-      memory_refusal = {};
-  // Why a script is undone. It is asked at maxmemory, and while another limit is reached.
-  std::function<std::optional<Error>(PartitionId, const ScriptEffect&)> script_refusal = {};
-  std::function<bool()> is_limit_reached = {};
+  // For a partition of this logical size. Only an evaluation consults it.
+  std::function<LimitState(PartitionId, std::uint64_t bytes)> limit_state = {};
+  // Why a script, or a command with limits_growth(), is undone while a limit is reached.
+  std::function<std::optional<Error>(PartitionId, const WriteEffect&)> growth_refusal = {};
   // The error if the stored KV.ONCE replies of other clients are at their limit. Only an evaluation
   // consults it.
   std::function<std::optional<Error>(PartitionId, ClientId)> once_refusal = {};

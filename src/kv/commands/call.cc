@@ -35,11 +35,17 @@ void run(const CallStep& step) {
 }  // namespace
 
 void call(const Command& command, const WriteStep& step) {
-  if (is_pop(cmd::spec_of(command))) {
-    step.table.note_pop(step.now);
-  }
-  run({command, step.table, &step.table, step.max_value_bytes, step.version, step.now, step.reply,
+  auto& table = step.table;
+  const auto digest = table.digest();
+  const auto bytes = table.logical_bytes();
+  run({command, table, &table, step.max_value_bytes, step.version, step.now, step.reply,
        step.scripts, &step.first});
+  if (const auto& spec = cmd::spec_of(command); takes_job(spec)) {
+    auto& taken = table.taken();
+    taken.has_popped = taken.has_popped || spec.queue_use == cmd::QueueUse::kPop;
+    taken.has_removed = taken.has_removed || table.digest() != digest;
+    taken.bytes += static_cast<std::uint32_t>(bytes - std::min(bytes, table.logical_bytes()));
+  }
 }
 
 void ask(const Command& command, const ReadStep& step) {

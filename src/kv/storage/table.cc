@@ -20,6 +20,10 @@ constexpr std::size_t kDirtyOverhead = 32;
 constexpr std::int64_t kExpiryNs = 1500;
 constexpr std::int64_t kRollBackNs = 500;
 
+bool may_be_queue(Type type) {
+  return type == Type::kList || type == Type::kZset || type == Type::kStream;
+}
+
 std::uint64_t mix(std::uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
   z = (z ^ (z >> 27)) * 0x94d049bb133111eb;
@@ -379,8 +383,7 @@ Rows Table::drop(bool lists_keys) {
   expiring_hashes_ = {};
   sketch_counts_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
-  lists_ = sorted_sets_and_streams_ = 0;
-  popped_at_ = {};
+  queue_keys_ = 0;
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = copied_bytes_ = 0;
   long_keys_.reset();
@@ -421,11 +424,7 @@ void Table::include(const KeyRef& ref, const Row& row) {
   const auto* const collection = large(row);
   add_to_digest(ref, fingerprint(ref.hash, row, collection));
   logical_bytes_ += logical_bytes(row, collection);
-  if (row.type() == Type::kList) {
-    ++lists_;
-  } else if (row.type() == Type::kZset || row.type() == Type::kStream) {
-    ++sorted_sets_and_streams_;
-  }
+  queue_keys_ += may_be_queue(row.type()) ? 1 : 0;
   const bool is_paged = collection != nullptr && row.is_paged();
   longest_value_ =
       std::max(longest_value_, is_paged ? collection->size() * page_bytes_ : row.value_size());
@@ -442,11 +441,7 @@ void Table::before_change(const Spot& spot) {
   const auto* const collection = large(row);
   add_to_digest(spot.ref, -fingerprint(spot.ref.hash, row, collection));
   logical_bytes_ -= logical_bytes(row, collection);
-  if (row.type() == Type::kList) {
-    --lists_;
-  } else if (row.type() == Type::kZset || row.type() == Type::kStream) {
-    --sorted_sets_and_streams_;
-  }
+  queue_keys_ -= may_be_queue(row.type()) ? 1 : 0;
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.remove(ttls.earliest(), row.key());
   }

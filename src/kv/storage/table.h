@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/time.h"
+#include "kv/base/job_shape.h"
 #include "kv/base/key_listener.h"
 #include "kv/storage/deadlines.h"
 #include "kv/storage/deletions.h"
@@ -204,11 +205,9 @@ class Table {
 
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
-  std::size_t lists() const { return lists_; }  // keys of that type
-  std::size_t sorted_sets_and_streams() const { return sorted_sets_and_streams_; }
-  // The log time of the last pop that this replica has run. It is not stored.
-  WallMs popped_at() const { return popped_at_; }
-  void note_pop(WallMs now) { popped_at_ = now; }
+  bool may_hold_queue() const { return queue_keys_ > 0; }  // a list, sorted set or stream
+  // What commands have taken since the caller reset it. It is not stored.
+  Taken& taken() const { return taken_; }
   std::uint64_t digest() const { return digest_; }
   // What a key adds to it. `value_sum` is the checksum of the value, or a collection's digest.
   static std::uint64_t fingerprint(std::uint64_t key_hash, const StoredRow& row,
@@ -295,9 +294,8 @@ class Table {
   ClockOffset clock_offset_;
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;
-  std::size_t lists_ = 0;
-  std::size_t sorted_sets_and_streams_ = 0;
-  WallMs popped_at_;
+  std::size_t queue_keys_ = 0;
+  mutable Taken taken_;
   std::uint64_t scrub_position_ = 0;
   std::uint64_t scrub_digest_ = 0;   // of the rows before that position, recomputed by the scrubber
   std::deque<std::uint64_t> dirty_;  // positions of the rows for the next checkpoint

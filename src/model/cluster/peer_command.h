@@ -39,6 +39,7 @@ enum class PeerOp : std::uint8_t {
   kKeyPressure = 126,    // node/base/resources/key_pressure.h
   kColdness = 127,       // node/features/eviction/coldness.h
   kWritePermit = 130,    // node/features/admission/write_permits.h
+  kWorkers = 133,        // node/features/admission/worker_list.h
 };
 
 // A message that is only its opcode.

@@ -84,6 +84,18 @@ enum class Frees : std::uint8_t {
   kIfDestroys,     // XGROUP DESTROY and DELCONSUMER
 };
 
+// What a write can mean for a job queue, which decides whether it runs at a limit
+// (kv/base/job_shape.h). Trimming is none of these.
+enum class QueueUse : std::uint8_t {
+  kNone,
+  kPush,      // to a list
+  kSchedule,  // it adds to a sorted set
+  kAppend,    // to a stream
+  kPop,       // it hands out the next element
+  kTake,      // it removes named elements of a list or sorted set
+  kRelease,   // it removes or acknowledges named elements of another type
+};
+
 // What a keyspace with conflict=merge does with it (node/replication/leaderless/merge_commands.cc).
 // Options such as NX can make any action depend on conditions=local.
 enum class Merge : std::uint8_t {

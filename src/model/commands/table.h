@@ -129,6 +129,7 @@ struct CommandSpec {
   Target target = {};                        // what it acts on
   Behavior behavior = {};                    // a data command without it does not compile
   Partitioning partitioning = {};
+  QueueUse queue_use = QueueUse::kNone;
   ByteView syntax = {};
   ByteView summary = {};
 

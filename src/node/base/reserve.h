@@ -1,5 +1,5 @@
 // The disk, the memory for keys and maxmemory each have a reserve for the workers of job queues:
-// a tenth beyond the limit (node/features/admission/workers.h).
+// a tenth beyond the limit. node/features/admission/workers.cc has the share of each write.
 #pragma once
 
 #include <cstdint>
@@ -7,9 +7,8 @@
 namespace kvorum::node {
 
 // Parts of a reserve, in percent.
-inline constexpr unsigned kStartingReserve = 35;
-inline constexpr unsigned kPausingReserve = 70;
-inline constexpr unsigned kBookkeepingReserve = 90;
+inline constexpr unsigned kResumingReserve = 40;
+inline constexpr unsigned kPausingReserve = 60;
 inline constexpr unsigned kWholeReserve = 100;
 
 constexpr std::uint64_t reserve_of(std::uint64_t limit) { return limit / 10; }
@@ -21,7 +20,9 @@ constexpr unsigned reserve_used(std::uint64_t limit, std::uint64_t excess) {
 // What a write may take of a reserve.
 struct ReserveClaim {
   unsigned percent = 0;
-  std::uint64_t bytes = 0;  // the most that it adds
+  std::uint64_t bytes = 0;     // the most that it adds
+  bool has_reserve = false;    // its keyspace
+  bool is_for_leader = false;  // at maxmemory: a single command that may run if it adds little
 };
 
 }  // namespace kvorum::node

@@ -1,14 +1,22 @@
 #include "node/dispatch/replica_admission.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "commands/arguments.h"
-#include "kv/base/job_shape.h"
+#include "kv/commands/opcodes.h"
 #include "node/replication/ordered/transaction_size.h"
 #include "node/replication/ordered/write.h"
 
 namespace kvorum::node {
+namespace {
+
+bool is_list_push(const Command& command) {
+  return cmd::spec_of(command).queue_use == cmd::QueueUse::kPush;
+}
+
+}  // namespace
 
 void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
   if (request.kind != OrderedWrite::kKind || !request.partition) {
@@ -42,7 +50,10 @@ Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Reque
       deps_.scripts.prepare_redirected(session, command, *request.partition);
     }
     prepare(session, command, request, false);
-    request.is_admitted_push = old.access == Request::Access::kWrite && kv::has_push(command);
+    // This node has admitted a push, so its host may use the whole reserve.
+    request.sent_by = kv::any_command(command, is_list_push)
+                          ? kv::Writer::kHolder
+                          : std::max(request.sent_by, old.sent_by);
     if (old.pending_write != nullptr) {  // it may hold the permit for a large write
       auto both = std::pair(old.pending_write, std::move(request.pending_write));
       request.pending_write = std::make_shared<decltype(both)>(std::move(both));

@@ -35,8 +35,8 @@ class ReplicaAdmission final : public CallAdmission {
       deps_.eviction.access.on_command(*request.partition, command, touches);
     }
     deps_.eviction.limit.on_dispatched(command, request);
-    if (limits_growth(command)) {
-      deps_.admission.grant_reserve(session, command);
+    if (request.access == Request::Access::kWrite) {
+      deps_.admission.workers.prepare(session, command, request);
     }
     if (is_transaction(command.op) || is_once(command.op)) {
       mark_if_large(command, request);

@@ -15,8 +15,8 @@ namespace kvorum::node {
 class TestClient {
  public:
   TestClient(TestCluster& cluster, std::uint32_t at, const std::string& keyspace = "fast",
-             Door door = Door::kLogin)
-      : cluster_(cluster), at_(at), conn_(cluster.connect(at, door)) {
+             Door door = Door::kLogin, ByteView address = "test")
+      : cluster_(cluster), at_(at), conn_(cluster.connect(at, door, address)) {
     if (!cluster_.run_until([&] { return ask("SELECT " + keyspace) == "OK"; })) {
       ADD_FAILURE() << "no keyspace " << keyspace;
     }

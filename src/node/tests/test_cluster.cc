@@ -147,9 +147,9 @@ void TestCluster::heal() {
 
 bool TestCluster::connected(NodeId a, NodeId b) const { return !cut_.contains({a, b}); }
 
-ConnId TestCluster::connect(std::uint32_t id, Door door) {
+ConnId TestCluster::connect(std::uint32_t id, Door door, ByteView address) {
   const ConnId conn(++next_conn_[NodeId(id)]);
-  node(id).node->connect(conn, "test", door, now(node(id)));
+  node(id).node->connect(conn, address, door, now(node(id)));
   return conn;
 }
 

@@ -77,7 +77,7 @@ class TestCluster {
   void drop_chance(std::uint64_t percent) { drop_percent_ = percent; }
 
   // A new connection to the node.
-  ConnId connect(std::uint32_t id, Door door = Door::kLogin);
+  ConnId connect(std::uint32_t id, Door door = Door::kLogin, ByteView address = "test");
   void send(std::uint32_t id, ConnId conn, const std::vector<std::string>& args);
   // Replies so far on that connection.
   const std::vector<std::string>& replies(std::uint32_t id, ConnId conn) {

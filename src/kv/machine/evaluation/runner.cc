@@ -92,7 +92,7 @@ void Runner::begin(Version version) {
   supervisor_.begin_command();
   version_ = version;
   memory_before_ = memory_bytes();
-  logical_bytes_before_ = table_->logical_bytes();
+  growth_.reset();
   reply_.clear();
   effects_.clear();
   script_effects_.clear();
@@ -109,13 +109,14 @@ Effects Runner::evaluate(const Command& command, const Command& outermost, Versi
     table_->deletions().start_tracking();
   }
   max_result_bytes_ = max_result_bytes(command, state_.options);
+  measure_growth(command, outermost);
   Undo undo(*table_);
   script_undo_ = is_script(command) ? &undo : nullptr;
   run(command, reply_);
   script_undo_ = nullptr;
   growth_refusal_.reset();
-  if (limits_growth(outermost) && within_limits()) {
-    growth_refusal_ = check_growth(command, outermost.has(kUsesReserve));
+  if (growth_ && within_limits()) {
+    growth_refusal_ = check_growth(command);
     failure_ = growth_refusal_;
   }
   if (!within_limits()) {
@@ -269,6 +270,9 @@ void Runner::run_recorded(const Command& given, Bytes& out) {
   run_with_cold_data(command, out);
   if (table_->digest() != digest) {
     supervisor_.on_key_changed();
+    if (growth_) {
+      growth_->on_change(command, *table_);
+    }
   }
   const auto reply = ByteView(out).substr(start);
   if (aborted_ || (is_recorded_error(reply) && table_->digest() == digest)) {
@@ -381,16 +385,19 @@ bool Runner::within_limits() {
   return !failure_;
 }
 
-// A write that begins below the limit runs whatever its size, and so does one that adds nothing.
-std::optional<Error> Runner::check_growth(const Command& command, bool uses_reserve) const {
-  const auto& refusal_at = state_.options.memory_refusal;
-  const auto partition = state_.scripts.partition;
-  if (!refusal_at || table_->logical_bytes() <= logical_bytes_before_ ||
-      !refusal_at(partition, logical_bytes_before_, false)) {
-    return std::nullopt;
+// The client's node has checked all other commands.
+void Runner::measure_growth(const Command& command, const Command& outermost) {
+  const auto& state_of = state_.options.limit_state;
+  const auto limits =
+      state_of ? state_of(state_.scripts.partition, table_->logical_bytes()) : LimitState();
+  if (limits.is_reached && (limits_growth(outermost) || holds_script(command))) {
+    growth_.emplace(*table_, command, outermost, limits);
   }
-  auto refusal = refusal_at(partition, table_->logical_bytes(), uses_reserve);
-  if (refusal && is_transaction(command.op)) {
+}
+
+std::optional<Error> Runner::check_growth(const Command& command) {
+  auto refusal = state_.options.growth_refusal(state_.scripts.partition, growth_->finish(*table_));
+  if (refusal && refusal->code == ErrorCode::kOom && is_transaction(command.op)) {
     return discarded_because_of(*refusal);
   }
   return refusal;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kv/machine/evaluation/effects.h"
+#include "kv/machine/evaluation/growth_meter.h"
 #include "kv/machine/evaluation/supervisor.h"
 #include "kv/machine/state.h"
 
@@ -20,7 +21,7 @@ class Runner {
   // Returned views last until the next call. A command that passes a limit is undone, and its reply
   // is the error. `outermost` is the command itself, or the KV.ONCE around it.
   Effects evaluate(const Command& command, const Command& outermost, Version version);
-  // Why maxmemory has undone the command that was evaluated last, if that has kLimitsGrowth.
+  // Why a limit on space has undone the command that was evaluated last.
   const std::optional<Error>& growth_refusal() const { return growth_refusal_; }
   void read(const Command& command, LongRead& result);
   // Runs a replayable command exactly as applying it will.
@@ -58,7 +59,8 @@ class Runner {
   bool fetch(const std::vector<ColdRow>& rows);
   // Sets `failure_` if the command has passed a limit. Returns whether it may go on.
   bool within_limits();
-  std::optional<Error> check_growth(const Command& command, bool uses_reserve) const;
+  void measure_growth(const Command& command, const Command& outermost);
+  std::optional<Error> check_growth(const Command& command);
   // Without the key index, which the reads of other clients may have caused.
   std::size_t memory_bytes() const {
     const auto& rows = table_->rows();
@@ -84,8 +86,8 @@ class Runner {
   std::size_t max_result_bytes_ = 0;  // of its effects and reply, if it is no read
   bool may_redirect_ = false;         // it has kMayRedirect, and has touched no key yet
   std::size_t memory_before_ = 0;
-  std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
-  Undo* script_undo_ = nullptr;             // its own, if it is a script that is being evaluated
+  std::optional<GrowthMeter> growth_;  // only at a limit
+  Undo* script_undo_ = nullptr;        // its own, if it is a script that is being evaluated
   Bytes reply_;
   Bytes effects_;
   Bytes script_effects_;  // those on script state, which stay if the command fails

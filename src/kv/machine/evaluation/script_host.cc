@@ -8,7 +8,6 @@
 #include "base/mutant.h"
 #include "base/sha1.h"
 #include "base/work.h"
-#include "kv/base/job_libraries.h"
 #include "kv/base/kept_reply.h"
 #include "kv/base/node_host.h"
 #include "kv/base/number.h"
@@ -114,9 +113,11 @@ Result<ScriptHost::Source> ScriptHost::find_function() {
                 "Can not execute a script with write flag using *_ro command.");
   }
   may_write_ = writes;
-  ignores_maxmemory_ = std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
-    return function.name == name && function.has("allow-oom");
-  });
+  if (std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
+        return function.name == name && function.has("allow-oom");
+      })) {
+    allow_oom();
+  }
   library_ = {library->id, library->text};
   function_ = std::move(name);
   return Source{library_.id, *library_.text, function_};
@@ -205,32 +206,21 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     undo = &own_undo.emplace(*runner_.table_);
   }
   ReplyRecorder reply(out);
-  declared_keys_ = args.first(keys);
   if (options.script_reads != nullptr && options.script_reads->observes(scripts_.partition)) {
     read_observer_ = options.script_reads;
-    sorted_keys_.assign(declared_keys_.begin(), declared_keys_.end());
+    sorted_keys_.assign_range(args.first(keys));
     std::ranges::sort(sorted_keys_);
   }
-  std::vector<ByteView> changed_args;
-  if (may_write_ && options.is_limit_reached && options.is_limit_reached()) {
-    growth_.emplace(*runner_.table_, declared_keys_);
-    changed_args = prepare_end_of_job(source.text, args.subspan(keys));
-  }
-  const auto script_args = changed_args.empty() ? args.subspan(keys) : std::span(changed_args);
+  auto& growth = runner_.growth_;
+  growth ? growth->set_in_script(true) : void();
   runner_.supervisor_.set_script(&command_);
-  auto outcome = script::run(
-      {source.id, source.text, source.function, args.first(keys), script_args, random_.next()},
-      memory_limit, *this, reply);
+  auto outcome = script::run({source.id, source.text, source.function, args.first(keys),
+                              args.subspan(keys), random_.next()},
+                             memory_limit, *this, reply);
   runner_.supervisor_.set_script(nullptr);
+  growth ? growth->set_in_script(false) : void();
   if (outcome.end == script::End::kReplied) {
-    auto refusal = growth_
-                       ? options.script_refusal(scripts_.partition,
-                                                growth_->effect(*runner_.table_, is_at_maxmemory_))
-                       : std::nullopt;
-    if (!refusal) {
-      return {};
-    }
-    interruption_ = std::move(refusal);
+    return {};
   }
   if (outcome.exceeded_memory) {
     outcome.error += raise_advice(script_memory_setting(options));
@@ -244,23 +234,6 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   }
   return std::unexpected(
       interruption_.value_or(Error{ErrorCode::kScript, std::move(outcome.error)}));
-}
-
-// While workers are paused, it runs as for a worker that is closing, which takes no next job.
-std::vector<ByteView> ScriptHost::prepare_end_of_job(ByteView text,
-                                                     std::span<const ByteView> args) {
-  const auto index = next_job_argument(text);
-  if (!index || *index >= args.size()) {
-    return {};
-  }
-  growth_->on_end_of_job();
-  const ScriptEffect taking{Writer::kFinisher, true, false, false, std::nullopt};
-  if (!runner_.state_.options.script_refusal(scripts_.partition, taking)) {
-    return {};
-  }
-  std::vector<ByteView> changed(args.begin(), args.end());
-  changed[*index] = "0";
-  return changed;
 }
 
 Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_denial) {
@@ -280,31 +253,18 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
-// A keyspace without a reserve gets the bare error of Redis, which is raised where Redis does.
-// A script that begins by moving a job is a worker's, and gives the keyspace its reserve.
-std::optional<Error> ScriptHost::check_maxmemory(const cmd::CommandSpec* first_write) {
-  const auto& check = runner_.state_.options.memory_refusal;
-  auto refusal =
-      check ? check(scripts_.partition, runner_.logical_bytes_before_, false) : std::nullopt;
-  const bool may_add = first_write == nullptr || first_write->has(cmd::kDenyOom);
-  const bool moves_job = first_write != nullptr && may_add && is_pop(*first_write);
-  if (!refusal || (refusal->detail.empty() && !moves_job)) {
-    return may_add ? refusal : std::nullopt;
+void ScriptHost::allow_oom() {
+  ignores_maxmemory_ = true;
+  if (runner_.growth_) {
+    runner_.growth_->ignore_maxmemory();
   }
-  is_at_maxmemory_ = true;
-  if (!growth_) {
-    growth_.emplace(*runner_.table_, declared_keys_);
-  }
-  if (first_write != nullptr) {
-    growth_->before_first_write(*first_write);
-  }
-  return std::nullopt;
 }
 
-// A script that declares its flags is checked against maxmemory once, before it runs.
+// Redis checks a script that declares its flags against maxmemory once, before it runs.
 bool ScriptHost::admit_shebang() {
-  if (may_write_ && !std::exchange(ignores_maxmemory_, true) && !interruption_) {
-    interruption_ = check_maxmemory(nullptr);
+  if (may_write_ && !std::exchange(ignores_maxmemory_, true) && !interruption_ &&
+      refuses_like_redis()) {
+    interruption_ = Error{ErrorCode::kOom, {}};
   }
   return !interruption_;
 }
@@ -323,8 +283,8 @@ Result<void> ScriptHost::prepare(Command& command) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
-    if (auto refusal = check_maxmemory(&cmd::spec_of(command))) {
-      return std::unexpected(std::move(*refusal));
+    if (refuses_like_redis() && cmd::spec_of(command).has(cmd::kDenyOom)) {
+      return fail(ErrorCode::kOom);  // scripts may compare the whole text with that of Redis
     }
     ignores_maxmemory_ = true;
   }
@@ -406,11 +366,9 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     if (read_observer_ != nullptr) {
       report_reads(*command);
     }
-    if (growth_) {
-      growth_->after_call(*command, *runner_.table_);
-      if (!interruption_ && growth_->has_added_keys(*runner_.table_, ScriptGrowth::kMaxKeyBytes)) {
-        interruption_ = runner_.state_.options.key_refusal(scripts_.partition);
-      }
+    if (runner_.growth_ && !interruption_ &&
+        runner_.growth_->has_added_keys(*runner_.table_, GrowthMeter::kMaxKeyBytes)) {
+      interruption_ = runner_.state_.options.key_refusal(scripts_.partition);
     }
   }
   report_call(args, command, recorded);

@@ -7,7 +7,6 @@
 
 #include "base/prng.h"
 #include "kv/machine/evaluation/runner.h"
-#include "kv/machine/evaluation/script_growth.h"
 #include "script/script.h"
 
 namespace kvorum::kv {
@@ -31,12 +30,10 @@ class ScriptHost final : private script::Host {
   Result<void> load(Bytes& out);
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
-  // Returns other arguments for the script, or none.
-  std::vector<ByteView> prepare_end_of_job(ByteView text, std::span<const ByteView> args);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
-  // At maxmemory, refuses the script or leaves the decision to Options::script_refusal.
-  // `first_write` is null for a script with a shebang line.
-  std::optional<Error> check_maxmemory(const cmd::CommandSpec* first_write);
+  bool refuses_like_redis() const {
+    return runner_.growth_ && runner_.growth_->refuses_like_redis();
+  }
   // Ends the whole command if this call has its first key, and that is in another partition.
   void redirect_by_first_key(const Command& call);
   Result<void> prepare(Command& command);
@@ -52,7 +49,7 @@ class ScriptHost final : private script::Host {
   Result<bool> may_run(std::span<const ByteView> args) override;
   void log(int level, ByteView message) override { runner_.supervisor_.log(level, message); }
   void forbid_writes() override { may_write_ = false; }
-  void allow_oom() override { ignores_maxmemory_ = true; }
+  void allow_oom() override;
   bool admit_shebang() override;
   void hold_memory(std::size_t bytes) override { runner_.supervisor_.hold_memory(bytes); }
   bool must_stop() override;
@@ -67,12 +64,9 @@ class ScriptHost final : private script::Host {
   Translate translate_;
   std::optional<std::int64_t> time_;  // constant while the script runs
   std::optional<Error> interruption_;
-  std::span<const ByteView> declared_keys_;
   ScriptReadObserver* read_observer_ = nullptr;
-  std::vector<ByteView> sorted_keys_;   // the declared ones, if there is an observer
-  std::optional<ScriptGrowth> growth_;  // only at a limit
-  bool is_at_maxmemory_ = false;
-  bool ignores_maxmemory_ = false;  // as in Redis, also once the script has written
+  std::vector<ByteView> sorted_keys_;  // the declared ones, if there is an observer
+  bool ignores_maxmemory_ = false;     // as in Redis, also once the script has written
 };
 
 }  // namespace kvorum::kv

@@ -35,7 +35,8 @@ bool are_runs_supported(ByteView runs, bool& needs_evaluation) {
         return false;
       }
       needs_evaluation =
-          needs_evaluation || (command.op != Op::kSet && kv::needs_evaluation(command));
+          needs_evaluation ||
+          (command.op == Op::kSet ? limits_growth(command) : kv::needs_evaluation(command));
     }
     if (!body.done()) {
       return false;

@@ -9,6 +9,7 @@
 
 #include "commands/arguments.h"
 #include "commands/command_table.h"
+#include "kv/base/job_shape.h"
 #include "model/command.h"
 #include "model/keyspaces/placement.h"
 #include "model/levels/level.h"
@@ -131,7 +132,7 @@ class Request {
   // and nothing starts behind it.
   bool may_redirect = false;
   bool takes_local_lane = false;  // so that it does not wait for other partitions
-  bool is_admitted_push = false;  // by a replica that has left, so its host may use the reserve
+  kv::Writer sent_by = {};        // decides how much of a reserve it may use
   std::optional<Slot> redirect;   // it had no effect, and must start again in this slot's partition
   std::optional<Duration> timeout;  // replaces Options::request_timeout
   Bytes saved_command;              // encoded, once the request outlives its arguments

@@ -14,6 +14,7 @@
 #include "model/levels/level.h"
 #include "node/base/options.h"
 #include "node/base/session/connections.h"
+#include "node/base/session/job_history.h"
 #include "node/base/session/lane_outlet.h"
 #include "node/base/session/open_keys.h"
 #include "node/base/session/pubsub_state.h"
@@ -140,6 +141,7 @@ struct Session {
   WriteHistory writes;
   LeaderlessState leaderless;
   Transaction transaction;
+  JobHistory jobs;
 
   Queue queue;
   std::size_t started = 0;                // requests at the front of the queue
@@ -159,7 +161,6 @@ struct Session {
   bool ends = false;                      // the connection closes once the queue is empty
   bool has_filters = false;  // it has one of the next two, or a request has had a Pending::filter
   bool has_popped = false;   // its last blocking command was forwarded, and returned an element
-  bool holds_job = false;    // it has removed from a list or sorted set, and not pushed since
   Move move = Move::kNone;
   Sender sender = Sender::kConnected;
   std::unique_ptr<PortFilter> port_filter;

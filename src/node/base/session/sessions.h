@@ -78,6 +78,15 @@ class Sessions {
   }
   void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
 
+  // Before the reply to a write. A lane passes it on to its connection with that reply.
+  void note_taken(Session& session, const kv::Taken& taken) const {
+    if (taken.has_popped || taken.has_removed) {
+      session.lane != nullptr ? void(session.jobs.taken = taken) : on_taken_(session, taken);
+    }
+  }
+  using OnTaken = std::function<void(Session&, const kv::Taken&)>;
+  void on_taken(OnTaken listener) { on_taken_ = std::move(listener); }
+
   // Pauses reading from all clients while too many bytes of writes wait to be applied.
   void throttle(std::size_t waiting_bytes);
   bool is_throttled() const { return paused_; }
@@ -97,6 +106,7 @@ class Sessions {
   mutable boost::unordered_flat_set<ConnId> queued_;
   ConnId last_lane_{kLaneBit};
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
+  OnTaken on_taken_ = [](Session&, const kv::Taken&) {};
   bool paused_ = false;
 };
 

@@ -64,7 +64,7 @@ Admission::Admission(const Deps& deps)
       busy(deps.partitions, deps.scripts, deps.cluster.keyspaces),
       key_limit({deps.runtime, deps.memory, deps.partitions, deps.cluster, deps.groups,
                  deps.leaderless.replica, deps.eviction}),
-      workers({deps.runtime, deps.cluster.metadata, deps.partitions, deps.disk, key_limit,
+      workers({deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.disk, key_limit,
                deps.eviction.limit}),
       once_room(deps.runtime, deps.partitions, deps.cluster.metadata),
       permits({deps.runtime, deps.sessions, deps.partitions, deps.cluster, deps.disk, deps.memory,
@@ -131,8 +131,6 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
         return wait_verdict(deps_.leaderless.coordinator.throttle(args));
       }
       break;
-    case WriteLimit::kReserve:
-      return verdict_from(workers.admit_retry(session, *subject.row, subject.inner, args));
     case WriteLimit::kMaxmemory:
       if (keyspace != nullptr && !keyspace->leaderless()) {
         return ask_maxmemory(candidate, subject);
@@ -172,14 +170,7 @@ bool Admission::fits_disk(const Candidate& candidate) const {
     return !disk.has_used(kPausingReserve) || cmd::spec_of(write).group != Group::kStream ||
            kv::parse_stream_read(write).value_or(kv::StreamRead()).block_ms.has_value();
   }
-  if (disk.accepts(write)) {
-    return true;
-  }
-  auto claim = workers.claim(candidate.session, write);
-  if (is_script(write) && claim.percent == kBookkeepingReserve) {
-    claim.percent = kWholeReserve;  // it may end a job, which only its leader finds out
-  }
-  return disk.take(claim);
+  return disk.accepts(write) || disk.take(workers.claim(candidate.session, write));
 }
 
 Admission::Verdict Admission::ask_maxmemory(const Candidate& candidate, const Subject& subject) {
@@ -208,28 +199,10 @@ Error Admission::timeout_error(const Session& lane, const Command& command) cons
              : deps_.eviction.limit.refusal(lane.keyspace);
 }
 
-void Admission::grant_reserve(const Session& session, Command& write) const {
-  const auto& pool = deps_.eviction.limit.pool_of(session.keyspace);
-  if (pool.total().bytes < pool.full_at(workers.claim(session, write, &pool).percent)) {
-    write.flags |= kUsesReserve;
-  }
-}
-
-void Admission::limit_scripts(kv::Options& options) const {
-  options.is_limit_reached = [this] { return is_full(); };
-  options.script_refusal = std::bind_front(&Workers::script_refusal, &workers);
+void Admission::limit_evaluations(kv::Options& options) {
+  options.limit_state = std::bind_front(&Workers::limit_state, &workers);
+  options.growth_refusal = std::bind_front(&Workers::growth_refusal, &workers);
   options.key_refusal = [this](PartitionId id) { return key_limit.refusal_at(id, 0); };
-  options.memory_refusal = [this](PartitionId id, std::uint64_t bytes, bool uses_reserve) {
-    const auto& limit = deps_.eviction.limit;
-    auto refusal = limit.is_on() ? limit.refusal_at(id, bytes, uses_reserve ? kWholeReserve : 0)
-                                 : std::nullopt;
-    // Scripts may compare the whole text with that of Redis.
-    if (refusal &&
-        !workers.has_reserve(*deps_.cluster.metadata.keyspace_of(id), limit.pool_of(id))) {
-      refusal->detail.clear();
-    }
-    return refusal;
-  };
   options.once_refusal = [this](PartitionId id, ClientId client) {
     const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
     return keyspace != nullptr ? once_room.script_refusal(*keyspace, id, client) : std::nullopt;

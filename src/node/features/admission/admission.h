@@ -74,10 +74,8 @@ class Admission {
   Verdict decide(const Candidate& candidate);
   // For a command that has waited at kHost for the request timeout.
   Error timeout_error(const Session& lane, const Command& command) const;
-  // After MemoryLimit::on_dispatched() has left the check of a write to its leader.
-  void grant_reserve(const Session& session, Command& write) const;
   // What a script adds is known only while it runs, so the state machine asks for these limits.
-  void limit_scripts(kv::Options& options) const;
+  void limit_evaluations(kv::Options& options);
 
   ClientPause pause;
   BusyScripts busy;
@@ -111,8 +109,6 @@ class Admission {
         return deps_.sessions.is_throttled();
       case WriteLimit::kJournal:
         return deps_.leaderless.coordinator.throttles();
-      case WriteLimit::kReserve:
-        return is_full();
       case WriteLimit::kMaxmemory:
         return deps_.eviction.limit.is_reached();
       case WriteLimit::kOnceRoom:
@@ -123,10 +119,6 @@ class Admission {
         break;
     }
     return pending != nullptr && permits.is_large(*pending);
-  }
-  // Whether a limit with a reserve for workers is reached.
-  bool is_full() const {
-    return key_limit.is_reached() || deps_.disk.is_low() || deps_.eviction.limit.is_reached();
   }
   // For a limit that is active.
   Verdict ask(WriteLimit limit, const Candidate& candidate, const Subject& subject);

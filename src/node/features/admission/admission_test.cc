@@ -90,7 +90,6 @@ class AdmissionTest : public DispatchFixture, private AdmissionObserver {
         return eviction.limit.configure(1, {});
       case kOnceRoom:
         return store_once_replies();
-      case kReserve:
       case kDisk:
         return disk.on_space({.low = true, .room = 0});
       case kPermits:

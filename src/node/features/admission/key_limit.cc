@@ -183,12 +183,18 @@ RequestPtr KeyLimit::admit(const Session& session, const Keyspace& keyspace,
   return gate_.hold(args, [error = refusal(keyspace, verdict.node)] { return error; }, must_wait);
 }
 
-std::optional<Error> KeyLimit::refusal_at(PartitionId id, unsigned percent) const {
+bool KeyLimit::has_used(PartitionId id, unsigned percent) const {
   const auto* keyspace = is_reached_ ? deps_.cluster.metadata.keyspace_of(id) : nullptr;
   const auto verdict = keyspace != nullptr ? verdict_on(*keyspace, id) : Verdict();
-  return verdict.admission == KeyAdmission::kRefused && verdict.reserve_used >= percent
-             ? std::optional(refusal(*keyspace, verdict.node))
-             : std::nullopt;
+  return verdict.admission == KeyAdmission::kRefused && verdict.reserve_used >= percent;
+}
+
+std::optional<Error> KeyLimit::refusal_at(PartitionId id, unsigned percent) const {
+  if (!has_used(id, percent)) {
+    return std::nullopt;
+  }
+  const auto& keyspace = *deps_.cluster.metadata.keyspace_of(id);
+  return refusal(keyspace, verdict_on(keyspace, id).node);
 }
 
 // A new keyspace begins on all nodes.

@@ -25,7 +25,9 @@ class KeyLimit {
   // the command without its prefixes.
   RequestPtr admit(const Session& session, const Keyspace& keyspace, const CommandSpec& spec,
                    Args inner, Args args);
-  // The error if new keys are refused, and so many percent of the workers' reserve are used.
+  // Whether new keys are refused, and so many percent of the workers' reserve are used.
+  bool has_used(PartitionId id, unsigned percent) const;
+  // The error in that case.
   std::optional<Error> refusal_at(PartitionId id, unsigned percent) const;
 
   const KeyMonitor& monitor() const { return monitor_; }

@@ -14,7 +14,6 @@ enum class WriteLimit : std::uint8_t {
   kKeyEviction,  // a replica is at its limit for keys, and evicts some
   kOutboxes,     // too many bytes wait for the leaders
   kJournal,      // too many leaderless writes wait for the disk
-  kReserve,      // the retry of a failed job does not fit the workers' reserve
   kMaxmemory,
   kOnceRoom,  // the stored KV.ONCE replies leave no room for a new client or a long reply
   kDisk,      // full or stalled
@@ -40,8 +39,7 @@ namespace admission_table {
 using enum WriteLimit;
 
 // Full outboxes stop the reading of client sockets, so only lanes have to check them.
-inline constexpr std::array kArrival{kPause,   kBusyScript, kKeyEviction,
-                                     kJournal, kReserve,    kMaxmemory};
+inline constexpr std::array kArrival{kPause, kBusyScript, kKeyEviction, kJournal, kMaxmemory};
 inline constexpr std::array kOffer{kDisk};
 inline constexpr std::array kHost{kOutboxes, kMaxmemory};
 inline constexpr std::array kReplica{kOnceRoom, kDisk, kKeyLimit};

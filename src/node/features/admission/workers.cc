@@ -1,286 +1,467 @@
 #include "node/features/admission/workers.h"
 
 #include <algorithm>
-#include <chrono>
+#include <array>
+#include <functional>
 
-#include "base/ascii.h"
+#include "base/address.h"
+#include "base/checksum.h"
 #include "base/mutant.h"
-#include "kv/base/job_libraries.h"
+#include "kv/machine/evaluation/effects.h"
+#include "model/calls.h"
 #include "model/keys.h"
 #include "model/keyspaces/partitions.h"
+#include "model/transaction.h"
+#include "node/features/admission/celery_retry.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
 
-constexpr std::chrono::milliseconds kRecentPop = std::chrono::hours(1);  // a job may run so long
+// The part of a reserve from which a write is refused, in percent.
+constexpr unsigned kEnqueueShare = 0;  // the limit itself, wherever the reserve begins
+constexpr unsigned kClientShare = 20;
+constexpr unsigned kWorkerEnqueueShare = kResumingReserve;
+// A worker can start although others have taken their shares, and its start pauses nobody.
+constexpr unsigned kRegistrationShare = 50;
+constexpr unsigned kWorkerShare = 80;
+constexpr unsigned kPutBackShare = kWholeReserve;
 
-bool any_partition(const Keyspace& keyspace, const auto& is_wanted) {
+// The rows are those of kv::JobShape::Kind, and the columns those of kv::Writer.
+// clang-format off
+constexpr std::array<std::array<unsigned, 4>, 3> kReserveShares{{
+    // other        newcomer            worker               holder
+    {kEnqueueShare, kEnqueueShare,      kWorkerEnqueueShare, kPutBackShare},  // an enqueue
+    {kClientShare,  kRegistrationShare, kRegistrationShare,  kPutBackShare},  // a small ZADD
+    {kClientShare,  kRegistrationShare, kWorkerShare,        kPutBackShare},  // another write
+}};
+// clang-format on
+
+constexpr std::array<std::pair<unsigned, ByteView>, 5> kRefusedWrites{{
+    {kPutBackShare, "all writes"},
+    {kWorkerShare, "all writes except jobs that workers put back"},
+    {kWorkerEnqueueShare, "all enqueues, and to clients that are not workers"},
+    {kClientShare, "clients that are not workers"},
+    {kEnqueueShare, "enqueues by clients that are not workers"},
+}};
+
+// What a client may write as a newcomer, and the least that a write counts.
+constexpr std::uint64_t kNewcomerBytes = 8192;
+constexpr std::uint64_t kNewcomerWriteBytes = 256;
+constexpr Duration kWorkerRenewal = WorkerList::kLifetime / 2;
+
+ClientKey client_key_of(const Session& session) {
+  const auto* const user = session.login.user;
+  return {session.keyspace, joined_checksum(user != nullptr ? ByteView(user->name) : ByteView(),
+                                            split_host_port(session.address).host)};
+}
+
+PutBackCredit* put_back_credit_of(const Session& session) {
+  auto* const credit = session.jobs.credit.get();
+  return credit != nullptr && credit->client.first == session.keyspace ? credit : nullptr;
+}
+
+}  // namespace
+
+// Of a write that has not run. Its scripts count for nothing, because the leader measures them.
+struct Workers::Shape : kv::JobShape {
+  static constexpr std::size_t kUnknownBytes = std::size_t{1} << 32;
+
+  Shape(const Partitions& replicas, const Keyspace& in) : partitions(replicas), keyspace(in) {}
+
+  void add_command(const CommandSpec& spec, Args args, bool is_in_transaction) {
+    using enum cmd::QueueUse;
+    const auto growth = spec.behavior.growth;
+    if (spec.has(cmd::kRunsScript)) {
+      has_script = has_script || spec.has(cmd::kWrite);
+      return;
+    }
+    if (!spec.has(cmd::kDenyOom) || growth == cmd::Growth::kMove || args.empty()) {
+      return add(spec, 0, is_in_transaction);
+    }
+    const auto most = PendingWrites::most_stored_by(args);
+    const auto use = spec.queue_use;
+    add(spec, use == kSchedule ? stored_bytes(args[0]) + most : 0, is_in_transaction);
+    bytes += most;
+    is_size_known = is_size_known && spec.script_id != 0 &&
+                    (growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs);
+    pushes = pushes || use == kPush;
+    job_bytes +=
+        use == kPush || use == kSchedule ? PendingWrites::element_bytes(args.subspan(1)) : 0;
+    if (!is_in_transaction && spec.script_id != 0) {  // what scripts can call can be evaluated
+      key = args[0];
+      message = pushes ? args.back() : ByteView();
+    }
+  }
+  void add_write(const Command& write, bool is_in_transaction = false) {
+    if (is_once(write.op)) {
+      add_write(decoded(write.args[0]));
+    } else if (is_transaction(write.op)) {
+      each_command(write, [this](const Command& one) { return add_write(one, true), true; });
+    } else {
+      add_command(cmd::spec_of(write), {write.args.data(), write.args.size()}, is_in_transaction);
+    }
+  }
+  std::size_t stored_bytes(ByteView name) const {
+    const auto* const replica = partitions.find(keyspace.partition_of(slot_of(name)));
+    if (replica == nullptr || replica->loader() != nullptr) {
+      return kUnknownBytes;
+    }
+    const auto& table = replica->machine().table();
+    const auto* const row = table.find(name);
+    return row == nullptr ? 0 : replica->is_locked() ? kUnknownBytes : table.logical_bytes(*row);
+  }
+  bool may_be_put_back() const { return job_bytes > 0 && !has_script; }
+  std::uint64_t& part_of(PutBackCredit& credit) const {
+    return pushes ? credit.pushes : credit.schedules;
+  }
+  bool is_put_back(const Session& session) const {
+    auto* const credit = put_back_credit_of(session);
+    return credit != nullptr && may_be_put_back() && bytes <= part_of(*credit) &&
+           !KVORUM_MUTANT(kNoPutBackCredit);
+  }
+
+  const Partitions& partitions;
+  const Keyspace& keyspace;
+  std::uint64_t bytes = 0;      // the most that it adds, if is_size_known
+  std::uint64_t job_bytes = 0;  // of the elements of its pushes and ZADDs
+  bool is_size_known = true;
+  bool pushes = false;
+  std::optional<ByteView> key;  // of a single command that adds data
+  ByteView message;             // the last element, if that is a push
+};
+
+Workers::Workers(const Deps& deps)
+    : deps_(deps), list_({deps.runtime, deps.cluster, deps.partitions, deps.maxmemory}) {
+  deps.sessions.on_taken(std::bind_front(&Workers::on_taken, this));
+}
+
+void Workers::tick() {
+  const auto now = deps_.runtime.now().mono;
+  if (now >= renew_at_) {
+    renew_at_ = now + kWorkerRenewal;
+    newcomer_bytes_.clear();
+    for (auto* const session : deps_.sessions.select(
+             [](const Session& one) { return one.jobs.has_popped && is_blocked(one); })) {
+      on_taken(*session, {.has_popped = true});
+    }
+  }
+  list_.tick(deps_.maxmemory.is_on() || deps_.keys.is_reached());
+  if (!is_full()) {
+    return newcomer_bytes_.clear();
+  }
+  for (const auto& keyspace : deps_.cluster.metadata.keyspaces().keyspaces) {
+    if (!keyspace.leaderless() && list_.has_workers(keyspace.id)) {
+      for (const auto id : partitions_of(keyspace)) {
+        check_pause(id);
+      }
+    }
+  }
+}
+
+const Keyspace* Workers::ordered_keyspace(const Session& session) const {
+  const auto* const keyspace = deps_.cluster.keyspaces.of(session);
+  return keyspace != nullptr && !keyspace->leaderless() ? keyspace : nullptr;
+}
+
+bool Workers::has_reserve(const Keyspace& keyspace, const MemoryPool* pool) const {
+  return !keyspace.leaderless() && (pool == nullptr || pool->has_room_for_keys()) &&
+         (list_.has_workers(keyspace.id) || list_.may_hold_queue(keyspace)) &&
+         !KVORUM_MUTANT(kNoQueueReserve);
+}
+
+bool Workers::has_used(PartitionId id, unsigned percent, std::uint64_t bytes) const {
+  if ((deps_.disk.has_used(percent) && deps_.partitions.find(id) != nullptr) ||
+      deps_.keys.has_used(id, percent)) {
+    return true;
+  }
+  const auto* const pool = deps_.maxmemory.is_exhausted() ? &deps_.maxmemory.pool_of(id) : nullptr;
+  return pool != nullptr && pool->has_room_for_keys() &&
+         pool->is_exhausted_at(id, pool->usage_of(id).bytes + bytes, percent);
+}
+
+bool Workers::has_used(const Keyspace& keyspace, unsigned percent, std::uint64_t bytes) const {
   for (const auto id : partitions_of(keyspace)) {
-    if (is_wanted(id)) {
+    if (has_used(id, percent, bytes)) {
       return true;
     }
   }
   return false;
 }
 
-// A script counts if its only key is a sorted set, or if a lock hides the key's type.
-bool may_remove_job(const Command& write, const Partition* replica) {
-  if (const auto& spec = cmd::spec_of(write); !is_script(write)) {
-    return spec.behavior.frees == cmd::Frees::kYes &&
-           (spec.group == cmd::Group::kList || spec.group == cmd::Group::kZset);
+bool Workers::check_pause(PartitionId id) {
+  if (is_full() && has_used(id, kPausingReserve) && !KVORUM_MUTANT(kWorkersNeverPause)) {
+    paused_.insert(id);
   }
-  if (replica == nullptr ||
-      (!replica->is_locked() && replica->machine().table().sorted_sets_and_streams() == 0)) {
-    return false;
-  }
-  std::size_t keys = 0;
-  ByteView only_key;
-  each_key(write, [&](ByteView key) { ++keys, only_key = key; });
-  if (keys != 1 || replica->is_locked()) {
-    return keys == 1;
-  }
-  const auto* const row = replica->machine().table().find(only_key);
-  return row != nullptr && row->type() == kv::Type::kZset;
+  return paused_.contains(id);
 }
 
-bool stores_retry(const CommandSpec& spec, Args args) {
-  return (kv::is_push(spec) || spec.name == "zadd") && kv::is_retried_job(args.back());
+// A node can see a write before the mark that it has raised. That is no reason to stay paused.
+void Workers::resume() {
+  const auto percent = list_.take_adopted_mark() || KVORUM_MUTANT(kWorkersResumeEarly)
+                           ? kPausingReserve
+                           : kResumingReserve;
+  std::erase_if(paused_, [&](PartitionId id) { return !has_used(id, percent); });
 }
 
-bool is_known_absent(Partitions& partitions, const Keyspace& keyspace, ByteView key) {
-  const auto* const replica = partitions.find(keyspace.partition_of(slot_of(key)));
-  return replica != nullptr && replica->loader() == nullptr &&
-         !replica->machine().seems_to_have(key);
+bool Workers::is_paused(const Keyspace& keyspace) const {
+  const auto first = paused_.lower_bound(keyspace.first_partition);
+  return first != paused_.end() && keyspace.has(*first);
 }
 
-}  // namespace
+std::size_t Workers::paused_keyspaces() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      deps_.cluster.metadata.keyspaces().keyspaces,
+      [this](const Keyspace& one) { return is_paused(one) && list_.has_workers(one.id); }));
+}
 
-// Of a command or a transaction. The leader judges scripts by their effect.
-struct Workers::Shape {
-  void add(const CommandSpec& spec, Args args, bool takes_lock) {
-    using enum cmd::Group;
-    const auto growth = spec.behavior.growth;
-    const bool is_record = spec.group == kHash || spec.group == kSet || spec.group == kZset;
-    removes |= spec.behavior.frees == cmd::Frees::kYes && (is_record || spec.group == kList);
-    if (spec.has(cmd::kDenyOom) && growth != cmd::Growth::kMove && !spec.has(cmd::kRunsScript)) {
-      enqueues |= spec.group == kList || spec.name == "xadd";
-      may_store_job |= spec.group == kList || spec.group == kZset;
-      is_retry |= stores_retry(spec, args);
-      declared = spec.name == "sadd" && bytes == 0 && kv::declares_queue(args[0]) ? args[0] : "";
-      is_bookkeeping &= is_record || takes_lock || spec.group == kStream;
-      is_size_known &= growth == cmd::Growth::kArguments || growth == cmd::Growth::kPairs;
-      bytes += PendingWrites::most_stored_by(args);
+ByteView Workers::refused_writes(const Keyspace& keyspace) const {
+  constexpr unsigned kNearly = 5;  // a write that would reach its share is refused too
+  if (is_full() && has_reserve(keyspace) && has_used(keyspace, 0)) {
+    for (const auto& [share, writes] : kRefusedWrites) {
+      if (has_used(keyspace, share - std::min(share, kNearly))) {
+        return writes;
+      }
     }
   }
-  void add(const Command& write) {
-    if (is_once(write.op)) {
-      add(decoded(write.args[0]));
-    } else if (is_transaction(write.op)) {
-      each_command(write, [this](const Command& one) { return add(one), true; });
-    } else {
-      add(cmd::spec_of(write), {write.args.data(), write.args.size()},
-          write.op == Op::kSet && write.has(kIfAbsent) && write.has(kRelativeTtl));
-    }
-  }
-  kv::Writer writer() const {
-    using enum kv::Writer;
-    return enqueues && !removes ? kProducer : removes || is_bookkeeping ? kBookkeeper : kOther;
-  }
+  return {};
+}
 
-  bool removes = false;
-  bool enqueues = false;
-  bool may_store_job = false;
-  bool is_retry = false;
-  ByteView declared = {};  // the key, if all that it adds is the declaration of a queue
-  bool is_bookkeeping = true;
-  bool is_size_known = true;
-  std::uint64_t bytes = 0;
-};
+kv::Writer Workers::client_writer(const Session& session, const Shape& shape) const {
+  using enum kv::Writer;
+  if (shape.has_script ? session.jobs.has_popped && put_back_credit_of(session) != nullptr
+                       : shape.is_put_back(session)) {
+    return kHolder;
+  }
+  if (!is_full() && !list_.has_workers(session.keyspace)) {
+    return kOther;
+  }
+  const auto client = client_key_of(session);
+  if (list_.contains(client)) {
+    return kWorker;
+  }
+  const auto written = newcomer_bytes_.find(client);
+  const bool is_new =
+      newcomer_bytes_.size() < WorkerList::kMaxWorkers &&
+      (written != newcomer_bytes_.end() ? written->second : 0) + shape.bytes < kNewcomerBytes;
+  return is_new && !KVORUM_MUTANT(kNoNewcomers) ? kNewcomer : kOther;
+}
 
-// A lane reports what a forwarded script took, and ForwardedRequest passes on a push.
-void Workers::on_write(Session& session, const Command& write, const Request& request) {
-  if (kv::is_pop(cmd::spec_of(write))) {
-    const auto now = deps_.runtime.now().mono;
-    if (popped_at_.insert_or_assign(session.keyspace, now).second) {  // others may be dropped
-      std::erase_if(popped_at_, [now](const auto& one) { return now - one.second >= kRecentPop; });
-    }
+kv::Writer Workers::writer_of(const Session& session, const Shape& shape) const {
+  using enum kv::Writer;
+  const auto writer =
+      session.hosted != nullptr ? session.jobs.writer : client_writer(session, shape);
+  if (writer == kHolder) {  // an origin of cluster version 21 says so of any write
+    return shape.has_script || shape.may_be_put_back() ? kHolder : kWorker;
   }
-  const bool is_local = !request.is_forwarded() && request.partition;
-  if (may_remove_job(write, is_local && is_script(write) ? deps_.partitions.find(*request.partition)
-                                                         : nullptr)) {
-    session.holds_job = true;
-  } else if (session.holds_job && is_local && kv::has_push(write)) {
-    session.holds_job = false;
+  if ((writer == kWorker || !is_shared()) && is_full() && is_celery_retry(shape.message)) {
+    return kHolder;
   }
+  return shape.pops ? kWorker : writer;
+}
+
+unsigned Workers::share_of(const Keyspace& keyspace, const kv::JobShape& shape,
+                           kv::Writer writer) const {
+  using enum kv::Writer;
+  const auto kind = shape.kind();
+  // Before nodes share their workers, any client may be one.
+  if (writer == kHolder ? shape.has_script : !is_shared() && kind != kv::JobShape::Kind::kEnqueue) {
+    writer = kWorker;
+  }
+  const auto share = kReserveShares.at(std::to_underlying(kind)).at(std::to_underlying(writer));
+  return share == kRegistrationShare && is_paused(keyspace) ? kResumingReserve : share;
 }
 
 ReserveClaim Workers::claim(const Session& session, const Command& write,
                             const MemoryPool* pool) const {
-  Shape shape;
-  shape.add(write);
+  const auto* const keyspace = ordered_keyspace(session);
+  if (keyspace == nullptr) {
+    return {};
+  }
+  Shape shape(deps_.partitions, *keyspace);
+  shape.add_write(write);
   return claim(session, shape, pool);
 }
 
 ReserveClaim Workers::claim(const Session& session, const CommandSpec& spec, Args args,
                             const MemoryPool& pool) const {
-  const auto has_option = [args](ByteView name) {
-    constexpr std::size_t kFirstSetOption = 3;
-    return std::ranges::any_of(args.subspan(kFirstSetOption),
-                               [name](ByteView word) { return same_word(word, name); });
-  };
-  Shape shape;
-  if (!session.transaction.is_open()) {
-    shape.add(spec, args.subspan(1),
-              spec.name == "set" && has_option("NX") && (has_option("EX") || has_option("PX")));
-  } else if (spec.handler == Handler::kExec) {
-    shape.add({.op = Op::kExec, .args = {"", session.transaction.commands}});
+  if (session.transaction.is_open()) {
+    const auto queued =
+        spec.handler == Handler::kExec ? ByteView(session.transaction.commands) : "";
+    return claim(session, Command{.op = Op::kExec, .args = {"", queued}}, &pool);
   }
+  Shape shape(deps_.partitions, *ordered_keyspace(session));
+  shape.add_command(spec, args.subspan(1), false);
   return claim(session, shape, &pool);
 }
 
-// The end of a reserve is for a job that exists only in its connection's process: Sidekiq removes a
-// due job and pushes it with another command, and stores the retry of a job that it has popped.
 ReserveClaim Workers::claim(const Session& session, const Shape& shape,
                             const MemoryPool* pool) const {
-  const auto* const keyspace = deps_.metadata.keyspaces().find(session.keyspace);
-  if (keyspace == nullptr || keyspace->leaderless() || !shape.is_size_known ||
-      KVORUM_MUTANT(kNoQueueReserve)) {
+  const bool may_use_reserve = has_reserve(shape.keyspace, pool);
+  unsigned share = 0;
+  if (may_use_reserve) {
+    // A script may add nothing, or pop. Only its leader finds that out.
+    share = share_of(shape.keyspace, shape,
+                     shape.has_script ? kv::Writer::kWorker : writer_of(session, shape));
+  }
+  // An update of an existing key may add nothing.
+  const bool is_for_leader = pool != nullptr && shape.key && is_shared() &&
+                             (pool->total().bytes < pool->full_at(share) ||
+                              (!shape.pushes && shape.stored_bytes(*shape.key) > 0));
+  return {shape.is_size_known ? share : 0, shape.bytes, may_use_reserve, is_for_leader};
+}
+
+void Workers::identify(const Session& session, Command& write, Request& request) const {
+  const auto* const keyspace = ordered_keyspace(session);
+  if (keyspace == nullptr) {
+    return;
+  }
+  Shape shape(deps_.partitions, *keyspace);
+  shape.add_write(write);
+  request.sent_by = writer_of(session, shape);
+  if (request.kind != Request::Kind::kOrderedWrite || !request.partition) {
+    return;
+  }
+  const auto& pool = deps_.maxmemory.pool_of(*request.partition);
+  if (shape.bytes > 0 && pool.is_exhausted() &&
+      MemoryLimit::leader_checks_growth(pool, has_reserve(*keyspace, &pool))) {
+    if (is_transaction(write.op) || is_once(write.op)) {
+      write.flags |= kLimitsGrowth;
+      if (!is_shared() && pool.total().bytes < pool.full_at(claim(session, shape, &pool).percent)) {
+        write.flags |= kUsesReserve;
+      }
+    } else if (shape.key && is_shared()) {
+      write.flags |= kChecksGrowth;
+    }
+  }
+  if (is_shared() && (shape.has_script || limits_growth(write))) {
+    kv::set_writer(write, request.sent_by);
+  }
+}
+
+void Workers::count_write(Session& session, const Command& write, kv::Writer writer) {
+  const auto* const keyspace = session.lane == nullptr ? ordered_keyspace(session) : nullptr;
+  if (keyspace == nullptr) {
+    return;
+  }
+  // Already now, because a pop may wait, and a pipeline may continue with a push.
+  if (const auto& spec = cmd::spec_of(write); kv::takes_job(spec)) {
+    return on_taken(session, {.has_popped = spec.queue_use == cmd::QueueUse::kPop});
+  }
+  if (writer == kv::Writer::kWorker) {
+    return;
+  }
+  Shape shape(deps_.partitions, *keyspace);
+  shape.add_write(write);
+  if (writer != kv::Writer::kHolder) {
+    if ((shape.bytes > 0 || shape.has_script) && shape.kind() != kv::JobShape::Kind::kEnqueue &&
+        newcomer_bytes_.size() < WorkerList::kMaxWorkers && has_used(*keyspace, 0)) {
+      newcomer_bytes_[client_key_of(session)] += std::max(shape.bytes, kNewcomerWriteBytes);
+    }
+  } else if (shape.is_put_back(session) && has_used(*keyspace, kWorkerEnqueueShare, shape.bytes)) {
+    auto& credit = *session.jobs.credit;
+    shape.part_of(credit) -= shape.bytes;
+    if (const auto& pool = deps_.maxmemory.pool_of(keyspace->id); pool.is_exhausted()) {
+      deps_.maxmemory.mark_of(pool).raise(shape.job_bytes -
+                                          std::min(shape.job_bytes, credit.last_job_bytes));
+    }
+  }
+}
+
+void Workers::on_taken(Session& session, const kv::Taken& taken) {
+  auto& jobs = session.jobs;
+  const auto now = deps_.runtime.now().mono;
+  if (put_back_credit_of(session) == nullptr || now - jobs.noted_at >= 1s ||
+      (taken.has_popped && !jobs.has_popped)) {
+    const auto client = client_key_of(session);
+    if (jobs.credit == nullptr || jobs.credit->client != client) {
+      if (!credits_.contains(client)) {
+        std::erase_if(credits_, [](const auto& one) { return one.second.expired(); });
+      }
+      jobs = {};
+      jobs.credit = credits_[client].lock();
+      if (jobs.credit == nullptr) {
+        credits_[client] = jobs.credit = std::make_shared<PutBackCredit>(PutBackCredit{client});
+      }
+    }
+    if (taken.has_popped) {
+      list_.note_pop(client);
+    }
+    // Otherwise removals could keep a worker's pops from being noted.
+    jobs.noted_at = taken.has_popped || !jobs.has_popped ? now : jobs.noted_at;
+    jobs.has_popped = jobs.has_popped || taken.has_popped;
+  }
+  if (taken.has_removed) {
+    auto& credit = *jobs.credit;
+    const auto gain = 2 * std::uint64_t{taken.bytes} + PutBackCredit::kSlackBytes;
+    for (auto* const part : {&credit.pushes, &credit.schedules}) {
+      *part += *part < PutBackCredit::kMaxJobs * gain ? gain : 0;
+    }
+    credit.last_job_bytes = taken.bytes;
+  }
+}
+
+kv::LimitState Workers::limit_state(PartitionId id, std::uint64_t partition_bytes) const {
+  const auto& pool = deps_.maxmemory.pool_of(id);
+  const bool is_at_maxmemory = pool.is_exhausted_at(id, partition_bytes, 0);
+  const auto* const keyspace =
+      is_at_maxmemory || is_full() ? deps_.cluster.metadata.keyspace_of(id) : nullptr;
+  if (keyspace == nullptr) {
     return {};
   }
-  unsigned percent = 0;
-  if (pool == nullptr || has_reserve(*keyspace, *pool)) {
-    percent = shape.is_retry || (session.holds_job && shape.may_store_job)
-                  ? kWholeReserve
-                  : allowance(*keyspace, shape.writer(), pool);
-    // A declaration is usually a repeat. It cannot wait like a retry, as producers send it too.
-    if (!shape.declared.empty()) {
-      percent =
-          (is_known_absent(deps_.partitions, *keyspace, shape.declared) ? 1 : 2) * kWholeReserve;
-    }
-  }
-  // A worker registers itself, and moves due jobs, before its first pop. Other programs write in
-  // the same way, so this part of the reserve is too small to pause anyone.
-  if (percent == 0 && shape.writer() == kv::Writer::kBookkeeper &&
-      (shape.removes || !shape.may_store_job) && (pool == nullptr || pool->has_room_for_keys()) &&
-      may_hold_jobs(*keyspace, pool, false)) {
-    percent = kStartingReserve;
-  }
-  return {percent, shape.bytes};
+  return {
+      true, has_reserve(*keyspace),
+      is_at_maxmemory && !MemoryLimit::leader_checks_growth(pool, has_reserve(*keyspace, &pool))};
 }
 
-// A refusal would lose the job, so the retry waits, even if its client disconnects.
-RequestPtr Workers::admit_retry(const Session& session, const CommandSpec& spec, Args inner,
-                                Args args) {
-  if (session.transaction.is_open() || !stores_retry(spec, inner)) {
-    return nullptr;
-  }
-  const auto must_wait = [this, id = session.keyspace, key = Bytes(inner[1]),
-                          bytes = PendingWrites::most_stored_by(inner.subspan(1))] {
-    const auto* const keyspace = deps_.metadata.keyspaces().find(id);
-    if (keyspace == nullptr || keyspace->leaderless()) {
-      return false;
-    }
-    const auto partition = keyspace->partition_of(slot_of(key));
-    return !has_room_in_reserves(partition, bytes) ||
-           (deps_.keys.refusal_at(partition, kWholeReserve) &&
-            (deps_.partitions.find(partition) == nullptr ||
-             is_known_absent(deps_.partitions, *keyspace, key)));
-  };
-  auto gate = must_wait() ? retries_.hold(args, {}, must_wait) : nullptr;
-  if (gate != nullptr) {
-    gate->timeout = Request::kNoTimeout;
-  }
-  return gate;
-}
-
-// Of the disk and of maxmemory, where there are any.
-bool Workers::has_room_in_reserves(PartitionId id, std::uint64_t bytes) const {
-  const auto& pool = deps_.maxmemory.pool_of(id);
-  return (deps_.partitions.find(id) == nullptr ||
-          (!deps_.disk.has_used(kWholeReserve) && deps_.disk.has_room(bytes))) &&
-         (!pool.is_exhausted() || pool.fits({kWholeReserve, bytes}) || !pool.has_room_for_keys() ||
-          !has_reserve(*deps_.metadata.keyspace_of(id), pool));
-}
-
-// A worker uses several connections.
-unsigned Workers::allowance(const Keyspace& keyspace, kv::Writer writer,
-                            const MemoryPool* pool) const {
-  using enum kv::Writer;
-  const bool is_worker = writer == kConsumer || (writer != kProducer && has_recent_pop(keyspace)) ||
-                         (writer == kBookkeeper && may_hold_jobs(keyspace, pool, true));
-  return writer == kFinisher ? kWholeReserve : is_worker ? kBookkeepingReserve : 0;
-}
-
-bool Workers::may_hold_jobs(const Keyspace& keyspace, const MemoryPool* pool,
-                            bool only_lists) const {
-  return any_partition(keyspace, [&](PartitionId id) {
-    const auto* const replica = deps_.partitions.find(id);
-    if (replica == nullptr) {
-      return pool != nullptr && pool->by_partition().size() > 1;
-    }
-    const auto& table = replica->machine().table();
-    return table.lists() > 0 || (!only_lists && table.sorted_sets_and_streams() > 0);
-  });
-}
-
-bool Workers::has_recent_pop(const Keyspace& keyspace) const {
-  const auto now = deps_.runtime.now().mono;
-  const auto own = popped_at_.find(keyspace.id);
-  return (own != popped_at_.end() && now - own->second < kRecentPop) ||
-         any_partition(keyspace, [&](PartitionId id) {
-           auto* const replica = deps_.partitions.find(id);
-           const auto at = replica != nullptr ? replica->machine().table().popped_at() : WallMs();
-           return at != WallMs() &&
-                  replica->clock().at(now).value() - at.value() < kRecentPop.count();
-         });
-}
-
-bool Workers::has_reserve(const Keyspace& keyspace, const MemoryPool& pool) const {
-  return pool.id() != kSharedPool || (pool.has_room_for_keys() && has_recent_pop(keyspace));
-}
-
-std::optional<Error> Workers::script_refusal(PartitionId id, const kv::ScriptEffect& effect) const {
-  const auto* const keyspace = deps_.metadata.keyspace_of(id);
-  if (keyspace == nullptr || keyspace->leaderless()) {
-    return effect.adds_keys ? deps_.keys.refusal_at(id, 0) : std::nullopt;
-  }
-  auto refusal = effect.takes_job ? pause_of(id) : std::nullopt;
-  const auto percent = allowance(*keyspace, effect.writer, nullptr);
-  if (!refusal && effect.adds_keys && !KVORUM_MUTANT(kScriptIgnoresKeyLimit)) {
-    refusal = deps_.keys.refusal_at(id, percent);
-  }
-  if (!refusal && effect.adds_data && effect.bytes && !KVORUM_MUTANT(kScriptIgnoresCeiling)) {
-    refusal = deps_.maxmemory.refusal_at(id, *effect.bytes, percent);
-  }
-  return !refusal && effect.adds_data && deps_.disk.has_used(percent) ? deps_.disk.refusal()
-                                                                      : refusal;
-}
-
-std::optional<Error> Workers::pause_of(PartitionId id) const {
-  if (KVORUM_MUTANT(kWorkersNeverPause)) {
+std::optional<Error> Workers::growth_refusal(PartitionId id, const kv::WriteEffect& effect) {
+  const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
+  if (keyspace == nullptr) {
     return std::nullopt;
   }
-  if (deps_.disk.has_used(kPausingReserve)) {
+  const auto& shape = effect.shape;
+  const bool hands_out_job = shape.has_script && shape.pops;
+  const auto writer = hands_out_job ? kv::Writer::kHolder : effect.writer;
+  const bool adds_data = effect.bytes > effect.bytes_before;
+  if (hands_out_job && adds_data && check_pause(id)) {
+    if (deps_.disk.has_used(kResumingReserve)) {
+      return deps_.disk.refusal();
+    }
+    return deps_.keys.refusal_at(id, kResumingReserve)
+        .value_or(deps_.maxmemory.refusal(keyspace->id));
+  }
+  const auto percent = effect.limits.has_reserve ? share_of(*keyspace, shape, writer) : 0;
+  if (effect.adds_keys && deps_.keys.has_used(id, percent) &&
+      !KVORUM_MUTANT(kScriptIgnoresKeyLimit)) {
+    return deps_.keys.refusal_at(id, percent);
+  }
+  if (!adds_data) {
+    return std::nullopt;
+  }
+  if (deps_.disk.has_used(percent)) {
     return deps_.disk.refusal();
   }
-  auto refusal = deps_.keys.refusal_at(id, kPausingReserve);
-  if (!refusal && deps_.maxmemory.is_reached()) {
-    const auto& pool = deps_.maxmemory.pool_of(id);
-    if (pool.has_room_for_keys()) {
-      refusal = deps_.maxmemory.refusal_at(id, pool.usage_of(id).bytes, kPausingReserve);
-    }
-  }
-  return refusal;
+  // Libraries that use scripts keep their finished jobs, so a pause would never end.
+  const bool raises_mark =
+      shape.has_script && writer == kv::Writer::kHolder && percent == kWorkerShare;
+  return maxmemory_refusal(id, effect, percent, raises_mark);
 }
 
-std::size_t Workers::paused_keyspaces() const {
-  const auto is_paused = [this](PartitionId id) { return pause_of(id).has_value(); };
-  return static_cast<std::size_t>(
-      std::ranges::count_if(deps_.metadata.keyspaces().keyspaces, [&](const Keyspace& keyspace) {
-        return !keyspace.leaderless() && any_partition(keyspace, is_paused) &&
-               has_recent_pop(keyspace);
-      }));
+// A write that begins below the limit runs whatever its size.
+std::optional<Error> Workers::maxmemory_refusal(PartitionId id, const kv::WriteEffect& effect,
+                                                unsigned percent, bool raises_mark) {
+  const auto& pool = deps_.maxmemory.pool_of(id);
+  if (effect.ignores_maxmemory || !pool.is_exhausted_at(id, effect.bytes_before, 0) ||
+      (effect.shape.has_script && KVORUM_MUTANT(kScriptIgnoresCeiling))) {
+    return std::nullopt;
+  }
+  auto& mark = deps_.maxmemory.mark_of(pool);
+  const auto rise = raises_mark ? std::min(effect.bytes - effect.bytes_before, mark.room()) : 0;
+  auto refusal = deps_.maxmemory.refusal_at(id, effect.bytes - rise, percent);
+  if (!refusal) {
+    mark.raise(rise);
+  }
+  return refusal;
 }
 
 }  // namespace kvorum::node

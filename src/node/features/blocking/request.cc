@@ -307,6 +307,7 @@ void BlockingRequest::report_result(Session& session) const {
     filled.client = applied->client.value();
     filled.seq = applied->seq;
     session.writes.add_committed(terms_.partition, filled.index, voters);
+    deps_.sessions.note_taken(session, applied->taken);
   } else {
     const auto& machine = target_.machine();
     filled.path = Path::kReadIndex;

@@ -17,26 +17,9 @@ namespace kvorum::node {
 
 namespace {
 
-// A queue's worker moves the job that it takes. The shared limit refuses that, as Redis does.
-bool adds_data(const MemoryPool& pool, const CommandSpec& spec) {
-  return spec.has(cmd::kDenyOom) &&
-         (pool.id() == kSharedPool || spec.behavior.growth != cmd::Growth::kMove);
-}
-
-// The leader decides on scripts.
-bool adds_data(const MemoryPool& pool, ByteView commands) {
-  return !each_command({.op = Op::kExec, .args = {"", commands}}, [&pool](const Command& one) {
-    return is_script(one) || !adds_data(pool, cmd::spec_of(one));
-  });
-}
-
-bool needs_growth_check(const MemoryPool& pool, const Command& command) {
-  if (!is_once(command.op)) {
-    return is_transaction(command.op) && adds_data(pool, command.args[1]);
-  }
-  const auto inner = decoded(command.args[0]);
-  return is_transaction(inner.op) ? adds_data(pool, inner.args[1])
-                                  : adds_data(pool, cmd::spec_of(inner));
+// Redis also refuses to move an element, which is how some workers take a job.
+bool adds_data(const CommandSpec& spec, bool counts_moves) {
+  return spec.has(cmd::kDenyOom) && (counts_moves || spec.behavior.growth != cmd::Growth::kMove);
 }
 
 ByteView remedy_for(const MemoryPool& pool) {
@@ -61,6 +44,16 @@ bool has_writes_in_progress(const Session& session) {
 }  // namespace
 
 struct MemoryLimit::Write {
+  // The leader decides on the scripts of a transaction.
+  bool adds(bool counts_moves) const {
+    if (!queued) {
+      return adds_data(spec, counts_moves);
+    }
+    return !each_command({.op = Op::kExec, .args = {"", *queued}}, [=](const Command& one) {
+      return is_script(one) || !adds_data(cmd::spec_of(one), counts_moves);
+    });
+  }
+
   const CommandSpec& spec;
   std::optional<ByteView> queued;  // the commands of the transaction, if this is its EXEC
   bool is_once;
@@ -157,10 +150,11 @@ void MemoryLimit::refresh() {
       pool.note_writes(partition);
     }
   });
-  is_reached_ = false;
+  is_reached_ = is_exhausted_ = false;
   for (const auto& [id, pool] : pools_) {
     pool->end_refresh(deps_.partitions);
     is_reached_ = is_reached_ || pool->is_reached();
+    is_exhausted_ = is_exhausted_ || pool->is_exhausted();
   }
 }
 
@@ -204,12 +198,9 @@ bool MemoryLimit::can_evict(KeyspaceId id) const {
          });
 }
 
-void MemoryLimit::count_write(Command& command, Request& request) {
+void MemoryLimit::count_write(const Command& command, Request& request) {
   if (request.kind == Request::Kind::kOrderedWrite && request.partition) {
     auto& pool = *find(*request.partition);
-    if (pool.is_exhausted() && leader_checks_growth(pool) && needs_growth_check(pool, command)) {
-      command.flags |= kLimitsGrowth;
-    }
     pool.on_dispatched(command, request);
     is_reached_ = is_reached_ || pool.is_reached();
   }
@@ -248,8 +239,8 @@ Error MemoryLimit::refusal(KeyspaceId id, const Write& write) const {
 MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& write) {
   auto& pool = *find(session.keyspace);
   const auto& spec = write.spec;
-  if (KVORUM_MUTANT(kRefuseAllKeyspaces) && adds_data(pool, spec) && !pool.is_exhausted() &&
-      std::ranges::any_of(pools_, [](const auto& item) { return item.second->is_exhausted(); })) {
+  if (KVORUM_MUTANT(kRefuseAllKeyspaces) && adds_data(spec, true) && !pool.is_exhausted() &&
+      is_exhausted_) {
     return Decision::kRefuse;
   }
   if (!pool.is_reached()) {
@@ -265,11 +256,11 @@ MemoryLimit::Decision MemoryLimit::decide(const Session& session, const Write& w
   return decision;
 }
 
-// The leader decides on a script when it sees the script's first write.
+// The leader decides on a script while it evaluates it.
 MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Session& session,
                                                    const Write& write) const {
-  const bool adds = write.queued ? adds_data(pool, *write.queued) : adds_data(pool, write.spec);
-  if (may_write_in_script(write.spec) ? pool.is_exhausted() : !adds) {
+  const bool is_shared = pool.id() == kSharedPool;
+  if (may_write_in_script(write.spec) ? pool.is_exhausted() : !write.adds(is_shared)) {
     return Decision::kProceed;
   }
   if (!pool.is_exhausted()) {
@@ -278,40 +269,24 @@ MemoryLimit::Decision MemoryLimit::decide_at_limit(MemoryPool& pool, const Sessi
   if (is_decided_by_host(pool, session, write)) {
     return Decision::kProceed;
   }
-  const bool has_leader_check = leader_checks_growth(pool);
   const auto claim = write.claim();
-  const bool uses_reserve = claim.percent > 0;
-  if (!write.queued && session.transaction.is_open() && (has_leader_check || uses_reserve)) {
-    return Decision::kProceed;  // EXEC decides on all its commands
-  }
-  if (uses_reserve && write.spec.has(cmd::kBlocking)) {
-    return Decision::kProceed;  // it waits while workers are paused
+  const bool is_checked_by_exec = !write.queued && session.transaction.is_open();
+  if ((!is_shared || claim.has_reserve) && (is_checked_by_exec || !write.adds(false))) {
+    return Decision::kProceed;
   }
   const bool fits = pool.fits(claim);
   const bool is_confirmed =
       pool.confirmation().covers(session.id, write.arrived) || KVORUM_MUTANT(kRefuseByStaleSize);
-  if (has_leader_check && (write.queued || write.is_once)) {
+  if (leader_checks_growth(pool, claim.has_reserve) &&
+      (write.queued || write.is_once || claim.is_for_leader)) {
     // The leader sees all deletions only in its own partition.
     return fits || is_confirmed || pool.by_partition().size() == 1 ? Decision::kProceed
                                                                    : Decision::kAwaitSize;
   }
-  if (uses_reserve && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
-    if (fits) {
-      return Decision::kProceed;
-    }
-    // The writes in flight may be those of producers, which the leader is about to refuse.
-    if (pool.may_fit_after_writes(claim) &&
-        deps_.runtime.now().mono - write.arrived < pool.confirmation().timeout()) {
-      pool.confirmation().forget(session.id);
-      return Decision::kAwaitSize;
-    }
+  if (fits && !write.is_once) {  // a host cannot log the refusal of KV.ONCE
+    return Decision::kProceed;
   }
   return is_confirmed ? Decision::kRefuse : Decision::kAwaitSize;
-}
-
-// Whether transactions, and commands under KV.ONCE, are checked by their effect.
-bool MemoryLimit::leader_checks_growth(const MemoryPool& pool) const {
-  return pool.id() != kSharedPool && !pool.evicts_any_key();
 }
 
 // The host's ReadIndex round also sees a deletion that a follower has acknowledged before its

@@ -34,6 +34,7 @@ class MemoryLimit {
   // The shared pool, for all that have no limit of their own.
   const MemoryPool& pool_of(PartitionId id) const { return *find(id); }
   const MemoryPool& pool_of(KeyspaceId id) const { return *find(id); }
+  ReserveMark& mark_of(const MemoryPool& pool) { return pools_.at(pool.id())->mark(); }
 
   // Measures the partitions that may have changed, and resumes the writes that waited. Must be
   // called in every iteration while is_on().
@@ -45,14 +46,20 @@ class MemoryLimit {
   // Whether a limit and a policy apply to it, and this node's replicas have candidates.
   bool can_evict(KeyspaceId id) const;
 
-  // This node's writes count from when they are dispatched. It also sets kLimitsGrowth.
-  void on_dispatched(Command& command, Request& request) {
+  // This node's writes count from when they are dispatched.
+  void on_dispatched(const Command& command, Request& request) {
     if (is_on_) {
       count_write(command, request);
     }
   }
   // Whether any pool is at its limit.
   bool is_reached() const { return is_reached_; }
+  // The same, with nothing to evict.
+  bool is_exhausted() const { return is_exhausted_; }
+  // Whether writes are checked by their effect. Otherwise they get the replies of Redis.
+  static bool leader_checks_growth(const MemoryPool& pool, bool has_reserve) {
+    return (pool.id() != kSharedPool || has_reserve) && !pool.evicts_any_key();
+  }
   // For a command in an ordered keyspace while a limit is reached. Returns null to let it
   // proceed, a request that holds it until keys are evicted or the size is confirmed, or the error
   // kOom.
@@ -76,10 +83,9 @@ class MemoryLimit {
   Decision decide(const Session& session, const Write& write);
   Decision decide_at_limit(MemoryPool& pool, const Session& session, const Write& write) const;
   bool is_decided_by_host(const MemoryPool& pool, const Session& session, const Write& write) const;
-  bool leader_checks_growth(const MemoryPool& pool) const;
   Error refusal(KeyspaceId id, const Write& write) const;
   void refresh();
-  void count_write(Command& command, Request& request);
+  void count_write(const Command& command, Request& request);
   void measure_all();
 
   SizeConfirmation::Deps deps_;
@@ -88,6 +94,7 @@ class MemoryLimit {
   Pools pools_;  // includes the shared one
   bool is_on_ = false;
   bool is_reached_ = false;
+  bool is_exhausted_ = false;
   std::optional<std::uint64_t> measured_revision_;  // of the set of partitions and the reports
 };
 

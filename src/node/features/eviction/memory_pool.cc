@@ -21,7 +21,8 @@ MemoryPool::MemoryPool(const SizeConfirmation::Deps& deps, PoolId id, PendingWri
       pending_(std::move(pending)),
       gate_(
           deps.runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}),
-      confirmation_(deps, *this) {}
+      confirmation_(deps, *this),
+      mark_(deps) {}
 
 std::size_t MemoryPool::candidates(const Usage& partition, std::size_t expiring) const {
   if (policy_.order == EvictionPolicy::Order::kNone) {
@@ -98,6 +99,7 @@ void MemoryPool::note_writes(Partition& partition) {
 
 void MemoryPool::end_refresh(const Partitions& partitions) {
   pending_.on_measured(partitions);
+  mark_.update(*this);
   gate_.wake_if_open();
 }
 

@@ -12,6 +12,7 @@
 #include "node/base/runtime.h"
 #include "node/base/session/command_gate.h"
 #include "node/features/eviction/pending_writes.h"
+#include "node/features/eviction/reserve_mark.h"
 #include "node/features/eviction/size_confirmation.h"
 #include "node/replication/ordered/group_directory.h"
 #include "node/replication/ordered/partitions.h"
@@ -87,18 +88,18 @@ class MemoryPool {
   }
   // A limit in which no key fits is reached even without data. Applications test OOM that way.
   bool has_room_for_keys() const { return bytes_ >= kv::Table::kKeyOverhead; }
-  // The limit, with so many percent of its reserve.
+  // The limit, or the mark with so many percent of the reserve.
   std::uint64_t full_at(unsigned percent = 0) const {
-    return has_room_for_keys() ? bytes_ + reserve_of(bytes_) / 10 * percent / 10 : 0;
+    if (!has_room_for_keys()) {
+      return 0;
+    }
+    return percent == 0 ? bytes_ : mark_.bytes() + reserve_of(bytes_) / 10 * percent / 10;
   }
   // Counts the writes in flight.
   bool fits(const ReserveClaim& claim) const {
     return expected_bytes() + claim.bytes < full_at(claim.percent);
   }
-  // Whether there are writes in flight, and it fits if they add nothing.
-  bool may_fit_after_writes(const ReserveClaim& claim) const {
-    return is_writing_ && total_.bytes + claim.bytes < full_at(claim.percent);
-  }
+  ReserveMark& mark() { return mark_; }
   CommandGate& gate() { return gate_; }
   SizeConfirmation& confirmation() { return confirmation_; }
 
@@ -120,6 +121,7 @@ class MemoryPool {
   mutable std::optional<PartitionId> largest_;
   CommandGate gate_;
   SizeConfirmation confirmation_;
+  ReserveMark mark_;
 };
 
 }  // namespace kvorum::node

@@ -30,14 +30,6 @@ constexpr std::uint64_t kSetToSortedSetExpansion = 5;
 constexpr std::uint64_t kEvaluatedBytes = std::uint64_t{64} << 20;
 constexpr std::uint64_t kMaxEstimateBytes = std::uint64_t{1} << 40;  // keeps sums from overflowing
 
-std::uint64_t element_bytes(std::span<const ByteView> args) {
-  std::uint64_t bytes = 0;
-  for (const auto argument : args) {
-    bytes += argument.size() + kNewElementBytes;
-  }
-  return bytes;
-}
-
 }  // namespace
 
 struct PendingWrites::Tables {
@@ -221,6 +213,14 @@ PendingWrites::PendingWrites(std::shared_ptr<Tables> tables) : totals_(std::make
 }
 
 PendingWrites PendingWrites::sibling() const { return PendingWrites(totals_->tables); }
+
+std::uint64_t PendingWrites::element_bytes(std::span<const ByteView> args) {
+  std::uint64_t bytes = 0;
+  for (const auto argument : args) {
+    bytes += argument.size() + kNewElementBytes;
+  }
+  return bytes;
+}
 
 std::uint64_t PendingWrites::most_stored_by(std::span<const ByteView> args) {
   return kNewKeyBytes + element_bytes(args);

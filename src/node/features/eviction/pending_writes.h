@@ -20,6 +20,8 @@ class PendingWrites {
 
   // For a command that stores only its arguments, of which the first is its key.
   static std::uint64_t most_stored_by(std::span<const ByteView> args);
+  // The same without a new key.
+  static std::uint64_t element_bytes(std::span<const ByteView> args);
 
   std::uint64_t bytes() const;
   // Counts the write until the result is destroyed and its partition has been measured again.

@@ -4,7 +4,6 @@
 
 #include "base/mutant.h"
 #include "commands/arguments.h"
-#include "kv/base/job_shape.h"
 #include "model/calls.h"
 #include "model/keyspaces/partitions.h"
 #include "model/levels/level_table.h"
@@ -178,11 +177,8 @@ void ForwardedRequest::submit_remote(Session& session, Pending& pending, const C
   const bool touches =
       pending.brief.spec != nullptr && AccessTracker::touches(session, *pending.brief.spec);
   runs_script_ = is_script(command);
-  auto flags = static_cast<std::uint8_t>(touches ? CallHead::kTouches : 0);
-  if (is_admitted_push || (session.holds_job && access == Access::kWrite && !runs_script_)) {
-    flags |= CallHead::kHoldsJob;
-    session.holds_job = session.holds_job && (is_admitted_push || !kv::has_push(command));
-  }
+  const auto flags =
+      static_cast<std::uint8_t>((touches ? CallHead::kTouches : 0) | CallHead::flag_of(sent_by));
   const auto& met = terms_.met;
   for (auto& call : calls_) {
     call.head = {0, 0, met.bound_ms, met.bound_versions, met.kind, met.w, met.r, flags};
@@ -307,7 +303,11 @@ void ForwardedRequest::conclude(Session& session) {
     return fail_with(session, malformed_reply());
   }
   adopt_position(session);
-  session.holds_job |= runs_script_ && first.result.took_due_job != 0;
+  // A job is about as large as the reply that has it, or as the command that names it.
+  const auto job_bytes = std::max(first.body().size(), runs_script_ ? 0 : first.command.size());
+  deps_.sessions.note_taken(session, {(first.result.taken & ReplyHead::kHasPopped) != 0,
+                                      (first.result.taken & ReplyHead::kHasRemoved) != 0,
+                                      static_cast<std::uint32_t>(job_bytes)});
   reply_ = first.body();
   if (calls_.size() > 1 || op_ == Op::kRange) {
     merge();

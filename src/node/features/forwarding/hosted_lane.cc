@@ -136,8 +136,7 @@ bool HostedLane::admit(const CallHead& head, ByteView context, ByteView encoded)
     return true;
   }
   wait_.begin(head, held_since_.has_value());
-  // The origin cannot know of a job that a script takes earlier in the same pipeline.
-  session_.holds_job |= (head.flags & CallHead::kHoldsJob) != 0;
+  session_.jobs.writer = head.writer();
   Terms terms;
   terms.met = {head.level, head.bound_ms, head.bound_versions, head.w, head.r};
   terms.partition = partition_;

@@ -12,18 +12,21 @@ bool LaneCall::has_valid_reply() const {
 
 ReplyHead take_result(Session& lane, PartitionId partition, const Request& request) {
   auto& receipt = lane.receipt;
-  ReplyHead head{.seen_index = lane.seen_partition == partition ? lane.seen_index.value() : 0,
-                 .index = receipt.index.value(),
-                 .version = receipt.version.packed,
-                 .term = receipt.term.value(),
-                 .client = receipt.client,
-                 .seq = receipt.seq,
-                 .age_ms = static_cast<std::int32_t>(receipt.age_ms),
-                 .tag = receipt.tag,
-                 .path = std::exchange(receipt.path, Path::kNone),  // a refusal leaves no receipt
-                 .replicas = receipt.replicas,
-                 .durable = static_cast<std::uint8_t>(receipt.durable),
-                 .took_due_job = static_cast<std::uint8_t>(lane.holds_job)};
+  const auto taken = std::exchange(lane.jobs.taken, {});
+  ReplyHead head{
+      .seen_index = lane.seen_partition == partition ? lane.seen_index.value() : 0,
+      .index = receipt.index.value(),
+      .version = receipt.version.packed,
+      .term = receipt.term.value(),
+      .client = receipt.client,
+      .seq = receipt.seq,
+      .age_ms = static_cast<std::int32_t>(receipt.age_ms),
+      .tag = receipt.tag,
+      .path = std::exchange(receipt.path, Path::kNone),  // a refusal leaves no receipt
+      .replicas = receipt.replicas,
+      .durable = static_cast<std::uint8_t>(receipt.durable),
+      .taken = static_cast<std::uint8_t>((taken.has_removed ? ReplyHead::kHasRemoved : 0U) |
+                                         (taken.has_popped ? ReplyHead::kHasPopped : 0U))};
   if (receipt.seq != 0) {
     head.has_position = 1;
     head.tag = receipt.position;

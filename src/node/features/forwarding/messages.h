@@ -6,6 +6,7 @@
 #include <type_traits>
 
 #include "base/bytes.h"
+#include "kv/base/job_shape.h"
 #include "kv/base/kept_reply.h"
 #include "model/command.h"
 #include "model/entry.h"
@@ -21,13 +22,31 @@ inline constexpr std::size_t kMaxReservedBytes = 2 * kMaxValueBytes;
 // the session's lower bound in the partition.
 struct CallHead {
   enum Flag : std::uint8_t {
-    kTouches = 1,        // eviction and the advisor count it as a use of its keys
+    kTouches = 1,  // eviction and the advisor count it as a use of its keys
+    kByNewcomer = 2,
     kHasOtherHosts = 4,  // the host may answer with kRefused
     kResumes = 8,        // with kWaits: an earlier host has admitted it
     kWaits = 16,         // a blocking call that pops only with a confirmation
     kConfirms = 32,      // it may pop on arrival. Alone it is no call, and answers a grant
-    kHoldsJob = 64,      // Session::holds_job
+    kByHolder = 64,
+    kByWorker = 128,
   };
+
+  static std::uint8_t flag_of(kv::Writer writer) {
+    using enum kv::Writer;
+    return writer == kHolder     ? kByHolder
+           : writer == kWorker   ? kByWorker
+           : writer == kNewcomer ? kByNewcomer
+                                 : Flag();
+  }
+  kv::Writer writer() const {
+    using enum kv::Writer;
+    const auto has = [this](Flag flag) { return (flags & flag) != 0; };
+    return has(kByHolder)     ? kHolder
+           : has(kByWorker)   ? kWorker
+           : has(kByNewcomer) ? kNewcomer
+                              : kOther;
+  }
 
   std::uint32_t context_bytes = 0;
   std::uint32_t command_bytes = 0;
@@ -59,6 +78,8 @@ struct ReplyHead {
     kGrant,  // the host asks for a confirmation
   };
   enum class Hit : std::uint8_t { kUnknown, kYes, kNo };
+  static constexpr unsigned kHasRemoved = 1;  // as in kv::Taken
+  static constexpr unsigned kHasPopped = 2;
 
   std::uint64_t body_bytes = 0;
   std::uint64_t appendix_bytes = 0;
@@ -79,7 +100,7 @@ struct ReplyHead {
   std::uint8_t written_acks = 0;
   Hit hit = Hit::kUnknown;
   Type type = Type::kReply;
-  std::uint8_t took_due_job = 0;  // of a script, whose key only the host can see
+  std::uint8_t taken = 0;         // kHasRemoved and kHasPopped
   std::uint8_t has_position = 0;  // it is a logged write, and `tag` is its position in the entry
 
   LogPosition logged_at() const {

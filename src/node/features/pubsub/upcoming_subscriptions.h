@@ -1,7 +1,7 @@
-// The subscriptions that this node has parsed, but has not confirmed yet. Some clients, such as
-// Celery, subscribe without awaiting the confirmation, and then read a key on another connection.
-// They need the message of every write that this read did not see. So a subscription is announced
-// to the peers when it arrives, and holds the matching messages until its turn.
+// The subscriptions that this node has parsed, but has not confirmed yet. Some clients subscribe
+// without awaiting the confirmation, and then read a key on another connection. They need the
+// message of every write that this read did not see. So a subscription is announced to the peers
+// when it arrives, and holds the matching messages until its turn.
 #pragma once
 
 #include <cstddef>

@@ -144,6 +144,7 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
   if ((command.op != Op::kSet || command.has(kReturnOld)) && deps_.state.id != kMetaPartition) {
     kv::count_lookups(command, table, deps_.runtime.options().kv.lookups);
   }
+  table.taken() = {};
   const bool direct = replies_directly(command, table);
   if (!direct || deps_.worker.has_reads()) {
     reply_ahead(seq);
@@ -236,10 +237,11 @@ void Applier::after(ClientId client, std::uint64_t seq, LogPosition at, Version 
 void Applier::finish_reply(std::uint64_t seq, LogPosition at, Version version) {
   auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, at.index());
   if (applying_) {
-    deps_.listener.after_write(std::exchange(applying_, {}),
-                               {deps_.state.id, deps_.state.machine->applied_term(), at, version,
-                                seq, last_index_, outbox().client(), placed_voters_},
-                               std::move(long_reply));
+    deps_.listener.after_write(
+        std::exchange(applying_, {}),
+        {deps_.state.id, deps_.state.machine->applied_term(), at, version, seq, last_index_,
+         outbox().client(), placed_voters_, deps_.state.machine->table().taken()},
+        std::move(long_reply));
   }
   no_yield_.reset();
 }

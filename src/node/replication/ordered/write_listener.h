@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 
+#include "kv/base/job_shape.h"
 #include "model/command.h"
 #include "model/entry.h"
 #include "model/reply.h"
@@ -31,6 +32,7 @@ class WriteListener {
     Index last_index;               // of the write's entry, or of the last part of its series
     ClientId client = {};           // whose number `seq` is
     std::size_t placed_voters = 0;  // of a placed partition; otherwise those of the cluster count
+    kv::Taken taken = {};
 
     std::size_t voters(std::size_t of_cluster) const {
       return placed_voters != 0 ? placed_voters : of_cluster;

@@ -105,6 +105,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   }
   auto& write = *first.as<OrderedWrite>();
   deps_.authorizer.log_script_denials(*session);
+  deps_.sessions.note_taken(*session, applied.taken);
   const auto voters = applied.voters(deps_.metadata.voters().size());
   session->writes.add_committed(applied.partition, applied.last_index, voters);
   if (!write.on_applied()) {

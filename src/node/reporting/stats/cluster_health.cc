@@ -188,6 +188,7 @@ status::KeyspaceFacts ClusterHealth::ordered_facts(const Keyspace& keyspace) con
   facts.limit_bytes = pool.bytes();
   facts.has_own_limit = keyspace.maxmemory.has_value();
   facts.is_full = pool.is_exhausted();
+  facts.refused_writes = deps_.workers.refused_writes(keyspace);
   for (const auto id : partitions_of(keyspace)) {
     facts.partitions.push_back(ordered_facts(id));
   }

@@ -10,6 +10,7 @@
 #include "node/base/cluster/module.h"
 #include "node/control/members/module.h"
 #include "node/features/admission/key_monitor.h"
+#include "node/features/admission/workers.h"
 #include "node/reporting/staleness/meter.h"
 
 namespace kvorum::node {
@@ -25,6 +26,7 @@ class ClusterHealth {
     const ClusterObserver& observer;
     const MemoryLimit& limit;
     const KeyMonitor& keys;
+    const Workers& workers;
     const StalenessMeter& meter;
     status::UserLevels user_levels;
     std::function<std::vector<std::string>()> notes;

@@ -75,7 +75,7 @@ StatsModule::StatsModule(const Deps& deps)
               catch_ups}),
       health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
               deps.leaderless.replica, deps.members.observer, deps.eviction.limit,
-              deps.admission.key_limit.monitor(), deps.staleness,
+              deps.admission.key_limit.monitor(), deps.admission.workers, deps.staleness,
               std::bind_front(levels_of_users, deps),
               [this] { return status.configuration_notes(); }}),
       topology({deps.runtime, deps.disk, deps.memory, deps.sessions.memory(), deps.cluster,

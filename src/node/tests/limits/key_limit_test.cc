@@ -126,6 +126,7 @@ TEST_F(KeyMemory, AScriptIsUndoneEverywhereIfItAddsAKey) {
   TestClient full(*cluster, 2, "db1");
   full.packet({"MSET id 0 old 1", "RPUSH wait a b"});
   ASSERT_THAT(fill(full), is_refused("db1", 1));
+  ASSERT_EQ(full.ask("SET old " + std::string(9000, 'v')), "OK");  // more than a registration
   const auto run = [&](const std::string& script) {
     return call(2, {"EVAL", "local r = redis.pcall " + script + " return 1", "1", "absent"},
                 full.conn());
@@ -208,18 +209,6 @@ TEST_F(KeyMemory, ASmallerCacheLeavesTheReserveToTheOthers) {
   EXPECT_EQ(cache.ask("DBSIZE"), "2");
   EXPECT_EQ(full.ask("DBSIZE"), keys);
   EXPECT_EQ(cluster->ask(1, "SET new 1"), "OK");
-}
-
-TEST_F(KeyMemory, AScriptMayTakeALeaseOnExistingData) {
-  begin(1);
-  TestClient full(*cluster, 1, "db1");
-  full.ask("SET old 1");
-  fill(full);
-  const std::string lease = "EVAL return(redis.call('SET','lease',1,'EX',9)) ";
-  EXPECT_THAT(full.packet({lease + "1 lease", lease + "1 old",
-                           "EVAL return(redis.call('SET','lease',1)) 2 old lease"}),
-              Each(is_refused("db1", 1)));
-  EXPECT_EQ(full.ask(lease + "2 old lease"), "OK");
 }
 
 TEST_F(KeyMemory, WritesWaitForEvictionUnlessItIsStuck) {

@@ -104,30 +104,6 @@ TEST_F(KeyspaceLimits, AFullKeyspaceRefusesOnlyItsOwnWritesOnEveryNode) {
 TEST_F(KeyspaceLimits, AFullKeyspaceJudgesAScriptByItsResult) {
   start_with(3);
   auto full = in("db1");
-  full.ask("RPUSH wait a b c");
-  fill(full, 20);
-  alter("db1 maxmemory=20000");
-  const auto run = [&](const std::string& script) {
-    return call(1, {"EVAL", "local r = redis.call " + script + " return 1", "2", "wait", "lock"},
-                full.conn());
-  };
-  for (const auto* script : {"r('SET', 'new', 1)", "r('RPUSH', 'wait', 'd')",
-                             "r('SET', 'new', ('v'):rep(3000)) r('LPOP', 'wait')"}) {
-    EXPECT_THAT(run(script), StartsWith("-OOM")) << script;
-  }
-  for (const auto* script : {"r('APPEND', 'k000', 'v')", "r('SET', 'lock', 1, 'EX', 99)"}) {
-    EXPECT_EQ(run(script), "1") << script;
-  }
-  alter("db1 maxmemory=5000");
-  EXPECT_EQ(full.ask("LMOVE wait active LEFT LEFT"), "\"a\"");
-  EXPECT_THAT(run("r('RPOPLPUSH', 'wait', 'active')"), StartsWith("-OOM"));
-  EXPECT_EQ(run("r('INCR', 'cleaned') r('DEL', 'k001')"), "1");
-  EXPECT_EQ(full.ask("EXISTS new k001"), "0");
-}
-
-TEST_F(KeyspaceLimits, AScriptThatBeginsByTakingDataStopsAtTheCeiling) {
-  start_with(3);
-  auto full = in("db1");
   alter("db1 maxmemory=20000");
   fill(full, 20);
   const auto run = [&](const std::string& first, const std::string& key, int bytes) {
@@ -135,53 +111,13 @@ TEST_F(KeyspaceLimits, AScriptThatBeginsByTakingDataStopsAtTheCeiling) {
         fmt::format("{} return redis.call('SET', '{}', ('v'):rep({}))", first, key, bytes);
     return call(1, {"EVAL", script, "0"}, full.conn());
   };
-  for (const std::string first :
-       {"redis.call('DEL', 'none')", "redis.call('RPOPLPUSH', 'none', 'other')"}) {
-    EXPECT_EQ(run(first, "a", 1700), "OK") << first;
-    EXPECT_THAT(run(first, "b", 100), StartsWith("-OOM")) << first;
-    EXPECT_EQ(full.ask("DEL a b"), "1");
-  }
+  EXPECT_THAT(run("redis.call('DEL', 'none')", "a", 1), StartsWith("-OOM"));
+  EXPECT_THAT(run("redis.call('DEL', 'k000')", "a", 1000), StartsWith("-OOM"));
+  EXPECT_EQ(full.ask("EXISTS a k000"), "1");
+  EXPECT_EQ(run("", "k001", 948), "OK");
   EXPECT_EQ(run("#!lua flags=allow-oom\n", "a", 9000), "OK");
   EXPECT_EQ(full.ask("DEL a k000"), "2");
   EXPECT_EQ(run("", "a", 9000), "OK") << "it begins below the limit";
-}
-
-TEST_F(KeyspaceLimits, OnlyAQueuesWorkersUseTheReserveOnEveryNode) {
-  start_with(4);
-  alter("db1 replicas=3");
-  alter("db1 maxmemory=20000");
-  fill(in("db1"), 20);
-  for (const auto at : nodes) {
-    EXPECT_THAT(in("db1", at).ask("SADD workers 1"), StartsWith("-OOM")) << "there is no queue";
-  }
-  alter("db1 maxmemory=30000");
-  ASSERT_EQ(in("db1").ask("RPUSH jobs a b c d e"), "5");
-  alter("db1 maxmemory=20000");
-  const auto large = std::string(1000, 'v');
-  for (const auto at : nodes) {
-    auto one = in("db1", at);
-    EXPECT_EQ(one.ask(fmt::format("SADD workers {}", at)), "1");
-    EXPECT_EQ(one.ask(fmt::format("SET lock{} 1 NX EX 9999", at)), "OK");
-    EXPECT_EQ(one.packet({"MULTI", "ZADD taken 1 a", "HSET running a 1", "EXEC"}).back(), "[1 1]");
-    EXPECT_EQ(
-        one.packet({"MULTI", "ZREM taken a", "HDEL running a", "RPUSH back a", "DEL back", "EXEC"})
-            .back(),
-        "[1 1 1 1]");
-    for (const auto& line : std::vector<std::string>{"RPUSH jobs f", "SET a 1",
-                                                     fmt::format("HSET running a {0}{0}", large)}) {
-      EXPECT_THAT(one.ask(line), StartsWith("-OOM")) << at;
-    }
-    for (const auto& second :
-         std::vector<std::string>{"RPUSH jobs f", "HSET job b " + large, "COPY k000 copy"}) {
-      EXPECT_THAT(one.packet({"MULTI", "HSET job a " + large, second, "EXEC"}).back(),
-                  AllOf(StartsWith("-EXECABORT"), HasSubstr("OOM")))
-          << at;
-    }
-  }
-  auto worker = in("db1");
-  worker.ask("LPOP jobs 5");
-  cluster->run_for(5s);
-  EXPECT_EQ(worker.ask("HSET done e 1"), "1") << "the last job can finish";
 }
 
 TEST_F(KeyspaceLimits, ATransactionThatAddsNothingRunsAboveTheCeiling) {
@@ -209,7 +145,7 @@ TEST_F(KeyspaceLimits, SimultaneousTransactionsOfSeveralNodesStopAtTheCeiling) {
   std::array workers{in("db1", 1), in("db1", 2), in("db1", 3)};
   int field = 0;
   for (auto& worker : workers) {
-    worker.packet({"MULTI", fmt::format("HSET running {} {}", ++field, std::string(1200, 'v'))});
+    worker.packet({"MULTI", fmt::format("HSET running {} {}", ++field, std::string(600, 'v'))});
   }
   for (auto& worker : workers) {
     worker.send("EXEC");
@@ -277,64 +213,6 @@ TEST_F(KeyspaceLimits, APlacedKeyspaceGrantsTheReserveOutsideTheQueuesPartition)
   }
 }
 
-TEST_F(KeyspaceLimits, AConnectionCanPushTheJobThatItHasTakenFromASortedSet) {
-  start_with(4);
-  alter("db1 replicas=3");
-  ASSERT_EQ(in("db1").ask("ZADD due 1 a1 1 a2 1 a3 1 a4 1 b1 1 b2 1 b3 1 b4 1 last"), "9");
-  fill(in("db1"), 20);
-  alter("db1 maxmemory=20000");
-  const auto is_refusal = StartsWith("-OOM");
-  for (const auto at : holders(2)) {
-    auto poller = in("db1", at);
-    ASSERT_EQ(poller.ask("EVAL return(redis.call('DEL',KEYS[1])) 1 lock"), "0");
-    EXPECT_THAT(poller.ask("LPUSH jobs new"), is_refusal) << at;
-    for (const auto& take :
-         {fmt::format("EVAL return(redis.call('ZREM',KEYS[1],ARGV[1])) 1 due a{}", at),
-          fmt::format("ZREM due b{}", at)}) {
-      ASSERT_EQ(poller.ask(take), "1");
-      EXPECT_THAT(in("db1", at).ask("LPUSH jobs new"), is_refusal) << "another connection";
-      EXPECT_THAT(poller.ask("LPUSH jobs " + std::string(2000, 'v')), is_refusal) << "the ceiling";
-      EXPECT_THAT(poller.packet({"SADD queues jobs", "LPUSH jobs due", "LPUSH jobs new"}),
-                  ElementsAre(testing::_, Not(StartsWith("-")), is_refusal))
-          << at << take;
-    }
-  }
-  EXPECT_THAT(in("db1", outsider(2)).packet({"ZREM due last", "LPUSH jobs due", "LPUSH jobs new"}),
-              ElementsAre("1", "7", is_refusal));
-}
-
-TEST_F(KeyspaceLimits, AForwardedPushOfADueJobUsesTheReserveInANewLane) {
-  start_with(4);
-  alter("db1 replicas=3");
-  ASSERT_EQ(in("db1").ask("ZADD due 1 a 1 b"), "2");
-  fill(in("db1"), 20);
-  alter("db1 maxmemory=20000");
-  auto poller = in("db1", outsider(2));
-  ASSERT_EQ(poller.ask("EVAL return(redis.call('ZREM',KEYS[1],'a')) 1 due"), "1");
-  cluster->run_for(3s);  // the lane closes
-  EXPECT_EQ(poller.ask("LPUSH jobs a"), "1");
-  EXPECT_THAT(poller.ask("LPUSH jobs new"), StartsWith("-OOM"));
-  ASSERT_EQ(poller.ask("ZREM due b"), "1");
-  cluster->run_for(3s);
-  EXPECT_EQ(poller.ask("LPUSH jobs b"), "2");
-  ASSERT_EQ(poller.ask("EVAL return(redis.call('DEL',KEYS[1])) 1 lock"), "0");
-  EXPECT_THAT(poller.ask("LPUSH jobs new"), StartsWith("-OOM")) << "that was no sorted set";
-}
-
-TEST_F(KeyspaceLimits, AForwardedPipelineKeepsTheDueJobOfItsScript) {
-  start_with(4);
-  alter("db1 replicas=3");
-  ASSERT_EQ(in("db1").ask("ZADD due 1 a 1 b"), "2");
-  fill(in("db1"), 20);
-  alter("db1 maxmemory=20000");
-  auto poller = in("db1", outsider(2));
-  const std::string take = "EVAL return(redis.call('ZREM',KEYS[1],ARGV[1])) 1 due ";
-  EXPECT_THAT(poller.packet({take + "a", "LPUSH jobs a"}), ElementsAre("1", "1"));
-  ASSERT_THAT(poller.packet({take + "b", "LLEN jobs"}), ElementsAre("1", "1"));
-  cluster->run_for(3s);  // the lane closes
-  EXPECT_EQ(poller.ask("LPUSH jobs b"), "2");
-}
-
 TEST_F(KeyspaceLimits, AQueuedPushOfADueJobUsesTheReserveAfterItsReplicaHasLeft) {
   start_with(4);
   ASSERT_EQ(in("db1").ask("ZADD due 1 a1 1 a2 1 a3 1 a4"), "4");
@@ -371,9 +249,6 @@ TEST_F(KeyspaceLimits, AllQueuedPushesUseTheReserveAfterTheirReplicaHasLeft) {
   ASSERT_EQ(in("db1").ask("LLEN jobs"), "0");
   cluster->run_for(61s);
   EXPECT_EQ(in("db1").ask("LLEN jobs"), "8");
-  for (auto& producer : producers) {
-    EXPECT_THAT(producer.ask("LPUSH jobs new"), StartsWith("-OOM"));
-  }
 }
 
 TEST_F(KeyspaceLimits, ScheduledJobsLeaveRoomForThePushOfADueOne) {
@@ -426,7 +301,7 @@ TEST_F(KeyspaceLimits, PopsFromSeveralKeysRunAboveTheCeiling) {
   EXPECT_EQ(worker.ask("EXISTS jobs due"), "0");
 }
 
-TEST_F(KeyspaceLimits, AWorkerWaitsForTheWritesInFlightThatTheLeaderRefuses) {
+TEST_F(KeyspaceLimits, WritesInFlightThatTheLeaderRefusesTakeNoReserve) {
   start_with(3);
   in("db1").ask("RPUSH jobs a");
   fill(in("db1"), 20);
@@ -457,9 +332,10 @@ TEST_F(KeyspaceLimits, APipelineOfAWorkerStopsAtTheCeiling) {
   worker.ask("RPUSH jobs a");
   fill(worker, 20);
   alter("db1 maxmemory=20000");
+  ASSERT_EQ(worker.ask("LPOP jobs"), "\"a\"");
   std::vector<std::string> lines(50);
   std::ranges::generate(lines, [i = 0]() mutable {
-    return fmt::format("HSET running {} {}", i++, std::string(500, 'v'));
+    return fmt::format("HSET running {} {}", i++, std::string(450, 'v'));
   });
   const auto replies = worker.packet(lines);
   ASSERT_EQ(replies.size(), lines.size());

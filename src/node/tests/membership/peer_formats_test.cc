@@ -20,6 +20,7 @@
 #include "node/control/transitions/message.h"
 #include "node/dispatch/command_monitor.h"
 #include "node/dispatch/replica_waits.h"
+#include "node/features/admission/worker_list.h"
 #include "node/features/admission/write_permits.h"
 #include "node/features/advisor/observations.h"
 #include "node/features/backup/capture.h"
@@ -216,6 +217,14 @@ std::vector<Golden> backup_messages() {
   };
 }
 
+WorkerReport worker_report() {
+  WorkerReport report;
+  report.idle[{KeyspaceId(1), 300}] = Duration(5);
+  report.queues.insert(KeyspaceId(2));
+  report.marks[PartitionId(3)] = 4;
+  return report;
+}
+
 std::vector<Golden> periodic_reports() {
   return {
       {Heartbeat{300, 2, 3, 26379, NodeHealth::kUnavailable, true, false},
@@ -226,6 +235,7 @@ std::vector<Golden> periodic_reports() {
       {KeyPressure{
            1000, 1100, 30, {KeyspaceId(), KeyspaceId(4)}, true, NodeId(2), {KeyspaceId(5)}, 6},
        "7ee807cc081e0102060200040105"},
+      {worker_report(), "850101ac02050102010304"},
       {MembersMessage{MembersMessage::Type::kPrepare, Formation(UINT64_MAX - 1), "1,2"},
        "6d0004030103312c32"},
       {MemberReport{true, {NodeId(2), NodeId(3)}, {{PartitionId(4), {5, 6}}}}, "0103322c33040506"},
