@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sim/engine/chance.h"
+#include "sim/engine/errors.h"
 #include "sim/loads/cache/cache_load.h"
 #include "sim/loads/cluster/cluster_request.h"
 #include "sim/loads/tenants/tenant_load.h"
@@ -18,6 +19,13 @@ constexpr Duration kKeyReportTime = 60ms;
 constexpr std::size_t kDrillValueBytes = 1000;
 constexpr std::int64_t kDrillKeysPerNode = 32;  // three fit into the reserve
 constexpr std::int64_t kDrillSessions = 20;
+constexpr std::size_t kQueueLimitBytes = 20 * kDrillValueBytes;
+
+// The key then takes so many percent of the queue's reserve.
+Caller::Args set_result(std::size_t percent) {
+  constexpr std::size_t kKeyBytes = 54;
+  return {"SET", "result", std::string(kQueueLimitBytes / 1000 * percent - kKeyBytes, '_')};
+}
 
 class TenantDrill {
  public:
@@ -40,7 +48,10 @@ class TenantDrill {
   void reset();
 
   void check_own_limits();
+  void check_stale_size();
   void check_full_queue();
+  void check_pause();
+  void expect_job(bool is_handed_out);
   void check_coldest_first();
 
   // A hash tag stands for its partition of the cache.
@@ -136,43 +147,77 @@ void TenantDrill::check_own_limits() {
   ++counts_["own limits checked"];
 }
 
-void TenantDrill::check_full_queue() {
+void TenantDrill::check_stale_size() {
   constexpr std::size_t kLimitBytes = 10 * kDrillValueBytes;
-  const auto push = [](std::size_t bytes) {
-    return Caller::Args{"RPUSH", "jobs", std::string(bytes, '_')};
-  };
-  const auto record = [](std::size_t bytes) {
-    return Caller::Args{"HMSET", "running", "job", std::string(bytes, '_')};
-  };
-  const auto script = [](std::size_t bytes) {
-    return Caller::Args{"EVAL",
-                        "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], ARGV[1])",
-                        "1", "lock", std::string(bytes, '_')};
-  };
-  alter(kQueueTenant, fmt::to_string(kLimitBytes), "noeviction");
-  caller_.insist(any(kQueueTenant), push(kLimitBytes));
-  caller_.run_for(kLimitReportTime);
-  invariant_ = "only workers use a queue's reserve";
-  expect(any(kQueueTenant), push(1), "OOM");
-  expect(any(kQueueTenant), record(1));
-  expect(any(kQueueTenant), script(1));
-  invariant_ = "the ceiling holds";
-  expect(any(kQueueTenant), record(kDrillValueBytes), "OOM");
-  expect(any(kQueueTenant), script(kDrillValueBytes), "OOM");
-  invariant_ = "a job is handed out only while its outcome fits";
-  alter(kQueueTenant, fmt::to_string(kLimitBytes / 2), "noeviction");
-  caller_.run_for(kLimitReportTime);
-  if (!caller_.insist(any(kQueueTenant), {"BLPOP", "jobs", "0.01"}).is_nil()) {
-    cluster_.fail(Failure::kSafety, invariant_, "BLPOP does not wait beyond the reserve");
-  }
-  alter(kQueueTenant, fmt::to_string(kLimitBytes), "noeviction");
-  caller_.run_for(kLimitReportTime);
   invariant_ = "a refusal sees the deletions before it";
+  alter(kSessionTenant, fmt::to_string(kLimitBytes), "noeviction");
+  caller_.run_for(kLimitReportTime);
   for (const auto node : cluster_.nodes_in_service()) {
-    expect(any(kQueueTenant), {"FLUSHDB"});
-    expect({node, kQueueTenant}, {"SET", "filler", std::string(kLimitBytes, '_')});
+    expect(any(kSessionTenant), {"FLUSHDB"});
+    expect({node, kSessionTenant},
+           {"SET", fmt::format("filler{}", node.value()), std::string(kLimitBytes, '_')});
     caller_.run_for(kLimitReportTime);
   }
+}
+
+// It ends with 38% of the reserve in use, and all clients of the simulator are then one worker.
+void TenantDrill::check_full_queue() {
+  caller_.insist(any(kQueueTenant), {"RPUSH", "jobs", "a", "b", "c", "d", "e", "f"});
+  for (const auto* const key : {"first", "second", "third"}) {
+    expect(any(kQueueTenant), {"SET", key, std::string(kQueueLimitBytes / 2, '_')});
+  }
+  caller_.run_for(kLimitReportTime);
+  alter(kQueueTenant, fmt::to_string(kQueueLimitBytes), "noeviction");
+  caller_.run_for(kLimitReportTime);
+  invariant_ = "a new worker can start on a full queue";
+  expect(any(kQueueTenant), set_result(38));
+  expect_job(true);
+  caller_.run_for(kLimitReportTime);
+  invariant_ = "each write has its share of the reserve, at every node";
+  for (const auto node : cluster_.nodes_in_service()) {
+    const Target target{node, kQueueTenant};
+    expect(target, {"RPUSH", "jobs", std::string(kQueueLimitBytes / 100, '_')}, "OOM");
+    expect(target, set_result(55));
+    expect(target, set_result(85), "OOM");
+    expect(target,
+           {"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", "result",
+            set_result(85).back()},
+           "OOM");
+    expect(target, set_result(38));
+  }
+}
+
+void TenantDrill::expect_job(bool is_handed_out) {
+  caller_.run_for(kLimitReportTime);
+  if (caller_.insist(any(kQueueTenant), {"BLPOP", "jobs", "0.01"}).is_nil() == is_handed_out) {
+    cluster_.fail(Failure::kSafety, invariant_,
+                  is_handed_out ? "BLPOP finds no job" : "BLPOP does not wait");
+  }
+}
+
+void TenantDrill::check_pause() {
+  invariant_ = "workers pause at 60% of the reserve, and resume below 40%";
+  for (const std::size_t percent : {70U, 50U}) {
+    expect(any(kQueueTenant), set_result(percent));
+    caller_.run_for(kLimitReportTime);
+    expect_job(false);
+  }
+  const auto put_back = caller_.await_last(
+      caller_.any_node(random_),
+      {{"SELECT", kQueueTenant}, {"RPOP", "jobs"}, {"RPUSH", "jobs", "returned"}});
+  if (has_code(put_back, ErrorCode::kOom)) {
+    cluster_.fail(Failure::kSafety, "a worker can put back its job", put_back.text);
+  }
+  expect(any(kQueueTenant), set_result(10));
+  expect_job(true);
+  invariant_ = "finished jobs that a script keeps pause nobody";
+  for (const auto* const key : {"done1", "done2", "done3"}) {
+    expect(any(kQueueTenant),
+           {"EVAL",
+            "redis.call('RPOPLPUSH', KEYS[1], KEYS[1]) return redis.call('SET', KEYS[2], ARGV[1])",
+            "2", "jobs", key, set_result(60).back()});
+  }
+  expect_job(true);
   ++counts_["full queues checked"];
 }
 
@@ -269,8 +314,14 @@ std::map<std::string, std::uint64_t> TenantDrill::run() {
   reset();
   check_own_limits();
   reset();
-  check_full_queue();
+  check_stale_size();
   reset();
+  if (info_number(caller_.insist(any("main"), {"INFO", "kvorum"}), "cluster_version") >
+      kOldestVersion) {
+    check_full_queue();
+    check_pause();
+    reset();
+  }
   check_coldest_first();
   reset();
   const auto tags = cluster_list_keys(cluster_.table().find(ByteView(kCacheTenant))->partitions);

@@ -2,6 +2,7 @@
 // left. With one request at a time, each reply is predictable:
 //
 // - A keyspace's own limit holds, and affects no other keyspace.
+// - A full queue gives each write its share of the reserve at every node, and pauses its workers.
 // - The shared limit evicts the cold keys of one keyspace before the hot keys of another.
 // - A full node refuses exactly the new keys of its largest keyspace in its own partitions, through
 //   any node, and undoes a script that adds one. With a policy, that keyspace alone evicts instead.
