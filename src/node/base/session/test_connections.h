@@ -32,7 +32,7 @@ class TextConnections final : public Connections, private ReplyWriter {
 
   ClientFigures counted;
   std::map<ConnId, std::vector<std::string>> replies;
-  std::set<ConnId> pipelining;  // more input follows each of their requests
+  std::set<ConnId> pipelining;             // more input follows each of their requests
   std::map<ConnId, std::string> prefixes;  // of the connections that stand for HTTP watches
   std::set<ConnId> closed;
   std::set<ConnId> full;  // their clients do not read

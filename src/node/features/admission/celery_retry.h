@@ -8,9 +8,11 @@
 namespace kvorum::node {
 
 inline bool is_celery_retry(ByteView message) {
-  return message.starts_with('{') && message.contains(R"("retries": )") &&
-         !message.contains(R"("retries": 0)") && message.contains(R"("delivery_tag":)") &&
-         message.contains(R"("root_id":)");
+  const auto has_field = [message](ByteView name, ByteView value = {}) {
+    return message.contains('"' + Bytes(name) + '"' + ": " + Bytes(value));
+  };
+  return message.starts_with('{') && has_field("retries") && !has_field("retries", "0") &&
+         has_field("delivery_tag") && has_field("root_id");
 }
 
 }  // namespace kvorum::node
