@@ -135,7 +135,7 @@ void add_paused_workers(const HealthFacts& facts, std::vector<Problem>& problems
                             name_nodes(nodes), fmt::join(limits, " or "))),
        "Blocking pops wait, scripts that take a job fail, and the jobs stay queued.",
        "Delete keys, such as finished jobs and their results, or add room there. The workers "
-       "continue by themselves when less than 40% of their reserve is in use.",
+       "continue by themselves when less than 50% of their reserve is in use.",
        nodes});
 }
 

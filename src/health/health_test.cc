@@ -242,7 +242,7 @@ TEST_F(Assessment, AFullQueueSaysWhichWritesAreRefusedAndWhetherWorkersGetJobs) 
   node(2).summary.alarms = parse_alarms("workers-paused");
   EXPECT_EQ(kinds(), "database-full workers-paused");
   EXPECT_EQ(worst().effect, refused);
-  EXPECT_THAT(health().problems[1].remedy, HasSubstr("less than 40% of their reserve"));
+  EXPECT_THAT(health().problems[1].remedy, HasSubstr("less than 50% of their reserve"));
 }
 
 TEST_F(Assessment, ANoteDoesNotDegradeTheCluster) {

@@ -7,7 +7,7 @@
 namespace kvorum::node {
 
 // Parts of a reserve, in percent.
-inline constexpr unsigned kResumingReserve = 40;
+inline constexpr unsigned kResumingReserve = 50;
 inline constexpr unsigned kPausingReserve = 60;
 inline constexpr unsigned kWholeReserve = 100;
 

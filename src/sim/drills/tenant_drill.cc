@@ -196,8 +196,8 @@ void TenantDrill::expect_job(bool is_handed_out) {
 }
 
 void TenantDrill::check_pause() {
-  invariant_ = "workers pause at 60% of the reserve, and resume below 40%";
-  for (const std::size_t percent : {70U, 50U}) {
+  invariant_ = "workers pause at 60% of the reserve, and resume below 50%";
+  for (const std::size_t percent : {70U, 55U}) {
     expect(any(kQueueTenant), set_result(percent));
     caller_.run_for(kLimitReportTime);
     expect_job(false);

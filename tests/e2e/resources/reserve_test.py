@@ -116,7 +116,7 @@ class Pause(ReserveTest):
         while self.used_share() > share:
             self.worker.ask("SREM", "results", self.worker.ask("SRANDMEMBER", "results"))
 
-    def test_it_begins_at_60_percent_and_ends_below_40(self):
+    def test_it_begins_at_60_percent_and_ends_below_50(self):
         self.keep_results_up_to(55)
         self.assertEqual(self.worker.ask("BLPOP", "jobs", 5), ["jobs", "second"])
         self.keep_results_up_to(62)
@@ -125,11 +125,11 @@ class Pause(ReserveTest):
         self.assertFalse(is_accepted(self.worker, "EVAL", FINISH_JOB, 0, 2 * PERCENT))
         self.assertEqual(self.worker.ask("LPOP", "jobs"), "third")
 
-        self.delete_results_down_to(45)
+        self.delete_results_down_to(53)
         self.assertFalse(self.worker.ask("BLPOP", "jobs", 0.2))
         waiter = self.connect(3)
         waiter.send("BLPOP", "jobs", 0)
-        self.delete_results_down_to(37)
+        self.delete_results_down_to(47)
         self.assertEqual(waiter.read(), ["jobs", "fourth"])
         wait_for(lambda: not self.is_paused(), "the end of the pause")
 
@@ -143,7 +143,7 @@ class Pause(ReserveTest):
                  "jobs." in problems().get("database-full", ""), "the refusal of enqueues")
         self.assertNotIn("workers-paused", problems())
         self.keep_results_up_to(62)
-        self.assertIn("less than 40% of their reserve",
+        self.assertIn("less than 50% of their reserve",
                       wait_for(lambda: problems().get("workers-paused"), "the pause"))
         self.assertIn("applies to all enqueues", problems()["database-full"])
 

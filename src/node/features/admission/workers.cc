@@ -21,9 +21,10 @@ namespace {
 // The part of a reserve from which a write is refused, in percent.
 constexpr unsigned kEnqueueShare = 0;  // the limit itself, wherever the reserve begins
 constexpr unsigned kClientShare = 20;
-constexpr unsigned kWorkerEnqueueShare = kResumingReserve;
+// Below the point at which workers resume, so that producers cannot prolong a pause.
+constexpr unsigned kWorkerEnqueueShare = 40;
 // A worker can start although others have taken their shares, and its start pauses nobody.
-constexpr unsigned kRegistrationShare = 50;
+constexpr unsigned kRegistrationShare = kResumingReserve;
 constexpr unsigned kWorkerShare = 80;
 constexpr unsigned kPutBackShare = kWholeReserve;
 
@@ -260,16 +261,14 @@ kv::Writer Workers::writer_of(const Session& session, const Shape& shape) const 
   return shape.pops ? kWorker : writer;
 }
 
-unsigned Workers::share_of(const Keyspace& keyspace, const kv::JobShape& shape,
-                           kv::Writer writer) const {
+unsigned Workers::share_of(const kv::JobShape& shape, kv::Writer writer) const {
   using enum kv::Writer;
   const auto kind = shape.kind();
   // Before nodes share their workers, any client may be one.
   if (writer == kHolder ? shape.has_script : !is_shared() && kind != kv::JobShape::Kind::kEnqueue) {
     writer = kWorker;
   }
-  const auto share = kReserveShares.at(std::to_underlying(kind)).at(std::to_underlying(writer));
-  return share == kRegistrationShare && is_paused(keyspace) ? kResumingReserve : share;
+  return kReserveShares.at(std::to_underlying(kind)).at(std::to_underlying(writer));
 }
 
 ReserveClaim Workers::claim(const Session& session, const Command& write,
@@ -301,8 +300,7 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
   unsigned share = 0;
   if (may_use_reserve) {
     // A script may add nothing, or pop. Only its leader finds that out.
-    share = share_of(shape.keyspace, shape,
-                     shape.has_script ? kv::Writer::kWorker : writer_of(session, shape));
+    share = share_of(shape, shape.has_script ? kv::Writer::kWorker : writer_of(session, shape));
   }
   // An update of an existing key may add nothing.
   const bool is_for_leader = pool != nullptr && shape.key && is_shared() &&
@@ -430,7 +428,7 @@ std::optional<Error> Workers::growth_refusal(PartitionId id, const kv::WriteEffe
     return deps_.keys.refusal_at(id, kResumingReserve)
         .value_or(deps_.maxmemory.refusal(keyspace->id));
   }
-  const auto percent = effect.limits.has_reserve ? share_of(*keyspace, shape, writer) : 0;
+  const auto percent = effect.limits.has_reserve ? share_of(shape, writer) : 0;
   if (effect.adds_keys && deps_.keys.has_used(id, percent) &&
       !KVORUM_MUTANT(kScriptIgnoresKeyLimit)) {
     return deps_.keys.refusal_at(id, percent);

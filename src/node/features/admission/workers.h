@@ -102,7 +102,7 @@ class Workers {
 
   kv::Writer writer_of(const Session& session, const Shape& shape) const;
   kv::Writer client_writer(const Session& session, const Shape& shape) const;
-  unsigned share_of(const Keyspace& keyspace, const kv::JobShape& shape, kv::Writer writer) const;
+  unsigned share_of(const kv::JobShape& shape, kv::Writer writer) const;
   ReserveClaim claim(const Session& session, const Shape& shape, const MemoryPool* pool) const;
   void identify(const Session& session, Command& write, Request& request) const;
   void count_write(Session& session, const Command& write, kv::Writer writer);

@@ -161,23 +161,23 @@ TEST_P(WorkersAt, NoJobIsHandedOutDuringAPause) {
   EXPECT_THAT(client().ask("INFO health"), HasSubstr("that applies to all enqueues"));
 }
 
-TEST_P(WorkersAt, APauseEndsBelowFortyPercent) {
+TEST_P(WorkersAt, APauseEndsAlthoughProducersKeepTheirShare) {
   auto worker = client();
   ASSERT_NO_FATAL_FAILURE(pause(worker));
   const auto before = worker.count();
   worker.send("BLPOP jobs 0");
   auto lower_to = [&, deleted = 0](int percent) mutable {
     is_disk() ? set_missing_space(kLimit / 1000 * percent) : void();
-    for (; deleted < (65 - percent) / 5; ++deleted) {
+    for (; deleted < (60 - percent) / 5; ++deleted) {
       client().ask("DEL " + key(keys - deleted));
     }
     cluster->run_for(2s);
   };
-  lower_to(50);
-  EXPECT_THAT(client("new").ask("SADD workers 1"), is_refused()) << "that would prolong the pause";
+  lower_to(55);
+  EXPECT_THAT(client("new").ask("SADD workers 1"), is_refused());
   EXPECT_EQ(worker.count(), before);
   EXPECT_TRUE(is_paused());
-  lower_to(30);
+  lower_to(40);
   EXPECT_EQ(worker.last(), R"(["jobs" "b"])");
   EXPECT_FALSE(is_paused());
 }
