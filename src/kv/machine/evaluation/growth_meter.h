@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 
 #include "kv/base/job_shape.h"
+#include "kv/base/kept_reply.h"
 #include "kv/storage/table.h"
 
 namespace kvorum::kv {
@@ -40,13 +42,20 @@ class GrowthMeter {
         spec.queue_use == cmd::QueueUse::kSchedule ? table.find(call.args[0]) : nullptr;
     effect_.shape.add(spec, set != nullptr ? table.logical_bytes(*set) : 0,
                       is_transaction_ && !is_in_script_);
+    if (spec.queue_use == cmd::QueueUse::kTake) {
+      element_bytes_ = call.args.back().size();
+    }
   }
 
   // A new TTL takes key memory too, but is never refused.
   bool has_added_keys(const Table& table, std::size_t above_bytes = 0) const {
     return table.size() > keys_before_ && table.key_bytes() > key_bytes_before_ + above_bytes;
   }
-  const WriteEffect& finish(const Table& table) {
+  const WriteEffect& finish(const Table& table, ByteView reply) {
+    const auto& shape = effect_.shape;
+    effect_.returns_element = element_bytes_ && !shape.adds_other && !shape.appends &&
+                              reply.starts_with('$') &&
+                              recorded_bulk(reply).size() == *element_bytes_;
     effect_.adds_keys = has_added_keys(table);
     effect_.bytes = table.logical_bytes();
     return effect_;
@@ -56,6 +65,7 @@ class GrowthMeter {
   WriteEffect effect_;
   std::size_t keys_before_;
   std::size_t key_bytes_before_;
+  std::optional<std::size_t> element_bytes_;  // of the last one that a call has named and removed
   bool is_transaction_;
   bool is_in_script_ = false;
 };

@@ -396,7 +396,8 @@ void Runner::measure_growth(const Command& command, const Command& outermost) {
 }
 
 std::optional<Error> Runner::check_growth(const Command& command) {
-  auto refusal = state_.options.growth_refusal(state_.scripts.partition, growth_->finish(*table_));
+  auto refusal =
+      state_.options.growth_refusal(state_.scripts.partition, growth_->finish(*table_, reply_));
   if (refusal && refusal->code == ErrorCode::kOom && is_transaction(command.op)) {
     return discarded_because_of(*refusal);
   }

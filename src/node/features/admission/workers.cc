@@ -421,12 +421,18 @@ std::optional<Error> Workers::growth_refusal(PartitionId id, const kv::WriteEffe
   const bool hands_out_job = shape.has_script && shape.pops;
   const auto writer = hands_out_job ? kv::Writer::kHolder : effect.writer;
   const bool adds_data = effect.bytes > effect.bytes_before;
+  const auto refusal_from = [&](unsigned share) {
+    return deps_.disk.has_used(share)
+               ? deps_.disk.refusal()
+               : deps_.keys.refusal_at(id, share).value_or(deps_.maxmemory.refusal(keyspace->id));
+  };
   if (hands_out_job && adds_data && check_pause(id)) {
-    if (deps_.disk.has_used(kResumingReserve)) {
-      return deps_.disk.refusal();
-    }
-    return deps_.keys.refusal_at(id, kResumingReserve)
-        .value_or(deps_.maxmemory.refusal(keyspace->id));
+    return refusal_from(kResumingReserve);
+  }
+  // The job would then exist only at the worker, which may find no room to put it back.
+  const bool is_by_worker = writer >= kv::Writer::kWorker || !is_shared();
+  if (effect.returns_element && is_by_worker && has_used(id, kWorkerShare)) {
+    return refusal_from(kWorkerShare);
   }
   const auto percent = effect.limits.has_reserve ? share_of(shape, writer) : 0;
   if (effect.adds_keys && deps_.keys.has_used(id, percent) &&

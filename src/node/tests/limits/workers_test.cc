@@ -182,6 +182,23 @@ TEST_P(WorkersAt, APauseEndsAlthoughProducersKeepTheirShare) {
   EXPECT_FALSE(is_paused());
 }
 
+TEST_P(WorkersAt, AScriptTakesNoJobThatCouldNotBePutBack) {
+  auto holder = client();
+  holder.packet(std::vector<std::string>(60, "LPOP many"));
+  fill(client());
+  fill(holder, kPush);
+  const auto take = [&](ByteView address) {
+    return call(1, {"EVAL", kTakeDueJob, "1", "due"}, client(address).conn());
+  };
+  EXPECT_THAT(take("worker"), is_refused());
+  EXPECT_EQ(client().ask("ZCARD due"), "3");
+  if (!is_disk()) {  // where every script is refused by now
+    EXPECT_EQ(take("other"), "\"a\"");
+    EXPECT_EQ(client().ask("EVAL return(redis.call('ZREM','due','b')) 0"), "1");
+  }
+  EXPECT_EQ(client().ask("ZREM due c"), "1");
+}
+
 TEST_P(WorkersAt, OneConnectionOfAPoolPutsBackAllRunningJobs) {
   std::string push = "RPUSH large";
   for (int i = 0; i < 4; ++i) {
