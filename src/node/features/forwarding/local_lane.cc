@@ -65,6 +65,8 @@ void LocalLane::on_finished(const Request& request) {
     enforce_limit();
   }
   recording_.set(0);
+  // The result has no room for the size of a job.
+  deps_.sessions.note_taken(connection_, std::exchange(session_.jobs.taken, {}));
   complete(take_result(session_, partition_, request), std::exchange(recorded_, {}));
 }
 
