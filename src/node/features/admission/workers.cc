@@ -310,7 +310,10 @@ ReserveClaim Workers::claim(const Session& session, const Shape& shape,
 }
 
 void Workers::identify(const Session& session, Command& write, Request& request) const {
-  const auto* const keyspace = ordered_keyspace(session);
+  const bool may_be_worker = session.hosted != nullptr ? session.jobs.writer != kv::Writer::kOther
+                                                       : session.jobs.credit != nullptr ||
+                                                             list_.has_workers(session.keyspace);
+  const auto* const keyspace = may_be_worker || is_full() ? ordered_keyspace(session) : nullptr;
   if (keyspace == nullptr) {
     return;
   }
