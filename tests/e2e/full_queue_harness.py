@@ -38,6 +38,7 @@ class Library(NamedTuple):
     concurrency: int = 1
     has_key_per_job: bool = True
     interrupts_jobs: bool = False  # at SIGTERM; otherwise it waits for them
+    stop_message: str = ""  # what it prints once it takes no more jobs
 
     def command(self, argument):
         program, path = command_for(self.file)
@@ -53,7 +54,7 @@ LIBRARIES = {
     "sidekiq": Library("full_sidekiq.rb", ["LLEN queue:default", "ZCARD schedule", "ZCARD retry"],
                        "ZCARD dead", concurrency=10, has_key_per_job=False, interrupts_jobs=True),
     "celery": Library("full_celery.py", ["LLEN celery", "HLEN unacked"], None, concurrency=2,
-                      has_key_per_job=False),
+                      has_key_per_job=False, stop_message="Warm shutdown"),
     "rq": Library("full_rq.py", ["LLEN rq:queue:default", "LLEN rq:queue:default:intermediate",
                                  "ZCARD rq:scheduled:default", "ZCARD rq:wip:default"],
                   "ZCARD rq:failed:default"),
@@ -245,6 +246,8 @@ class FullQueueTest(ApplicationTest):
         worker = self.workers.pop(node)
         worker.send_signal(signal.SIGTERM)
         if not self.library.interrupts_jobs:
+            # A Celery process that gets a job just before the shutdown can delay it by 30 s.
+            wait_for(lambda: self.library.stop_message in self.output(), "the shutdown")
             self.release_jobs()
         self.await_workers(lambda: worker.poll() is not None, "the worker to stop")
         self.assertEqual(worker.returncode, 0, self.output())
