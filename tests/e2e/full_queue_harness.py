@@ -73,6 +73,11 @@ def await_newest_version(cluster):
                          for node in range(1, cluster.nodes + 1)), "the newest cluster version")
 
 
+def await_maxmemory(cluster, size):
+    wait_for(lambda: all(info(cluster, "maxmemory", node) == size
+                         for node in range(1, cluster.nodes + 1)), "the limit")
+
+
 def is_accepted(client, *write):
     """False if a limit refuses the write."""
     try:
@@ -108,8 +113,13 @@ class Limit:
 
 
 class OwnMaxmemory(Limit):
+    def command(self, size):
+        return "KV.KEYSPACE", "ALTER", "main", f"maxmemory={size}"
+
     def set(self, size):
-        self.cluster.ask(1, "KV.KEYSPACE", "ALTER", "main", f"maxmemory={size}")
+        """A node that learned of the limit after more writes would move the reserve up."""
+        self.cluster.ask(1, *self.command(size))
+        await_maxmemory(self.cluster, size)
 
     def reach(self):
         self.cluster.ask(1, "SET", "other", "x" * 4 * MB, "NX")
@@ -121,8 +131,8 @@ class OwnMaxmemory(Limit):
 
 
 class SharedMaxmemory(OwnMaxmemory):
-    def set(self, size):
-        self.cluster.ask(1, "CONFIG", "SET", "maxmemory", size)
+    def command(self, size):
+        return "CONFIG", "SET", "maxmemory", size
 
 
 class KeyLimit(Limit):

@@ -172,7 +172,6 @@ class LoweredLimit(EachLibrary, FullQueueTest):
         self.await_held_jobs()
         self.limit.set(1024 * KB)
         with self.cluster.connect(2) as client:
-            wait_for(lambda: info(self.cluster, "maxmemory", 2) == 1024 * KB, "the limit")
             self.assertTrue(is_accepted(client, "SET", "result", "x"))
         self.release_jobs()
         self.await_empty_queue()

@@ -112,7 +112,7 @@ class FullQueue(SharedCluster):
             self.write_batch(self.client, key_bytes)
         while is_accepted(self.client, "RPUSH", self.long_key(), 1):  # as the worker's address
             self.assertLess(info(self.client, field), 1.1 * limit)
-        self.client.ask("MSET", *[word for _ in range(3) for word in (self.long_key(), "")])
+        self.client.ask("MSET", *[word for _ in range(4) for word in (self.long_key(), "")])
 
     def long_key(self):
         self.written += 1

@@ -9,7 +9,7 @@ import json
 import unittest
 
 from forwarding_harness import WithoutReplica
-from full_queue_harness import await_newest_version, info, is_accepted
+from full_queue_harness import await_maxmemory, await_newest_version, info, is_accepted
 from harness import ClusterTest, Connection, RespError, run, wait_for
 from relay import Relay
 
@@ -40,11 +40,7 @@ class ReserveTest(ClusterTest):
 
     def set_limit(self, size):
         self.producer.ask("KV.KEYSPACE", "ALTER", "main", f"maxmemory={size}")
-        self.await_limit(size)
-
-    def await_limit(self, size):
-        wait_for(lambda: all(info(self.cluster, "maxmemory", node) == size
-                             for node in range(1, self.nodes + 1)), "the limit")
+        await_maxmemory(self.cluster, size)
 
     def used_share(self):
         """Of the reserve, in percent."""
@@ -75,6 +71,9 @@ class Shares(ReserveTest):
         self.fill_queue("x" * 30 * PERCENT)
         self.assertEqual(len(self.worker.ask("LPOP", "jobs", 2)), 2)
         self.assertAlmostEqual(self.fill(self.producer, "RPUSH", "jobs"), 0, delta=3)
+        # A node without a replica counts a client's first 8 KB once a report shows the limit.
+        used = info(self.cluster, "used_memory", self.replica)
+        wait_for(lambda: info(self.cluster, "used_memory", 1) == used, "the leader's report")
         self.assertAlmostEqual(self.fill(self.producer, "SADD", "set"), 20, delta=3)
 
         same_address = self.connect(3)
@@ -91,7 +90,7 @@ class SharesWithoutReplica(WithoutReplica, Shares):
 class SharesOfTheSharedLimit(Shares):
     def set_limit(self, size):
         self.producer.ask("CONFIG", "SET", "maxmemory", size)
-        self.await_limit(size)
+        await_maxmemory(self.cluster, size)
 
     def test_a_script_that_only_deletes_runs(self):
         for _ in range(20):
@@ -107,6 +106,7 @@ class Pause(ReserveTest):
         super().setUp()
         self.fill_queue("second", "third", "fourth")
         self.assertEqual(self.worker.ask("BLPOP", "jobs", 5), ["jobs", "first"])
+        self.fill(self.producer, "RPUSH", "jobs")
 
     def keep_results_up_to(self, share):
         while self.used_share() < share:
