@@ -16,7 +16,8 @@ queue = rq.Queue(connection=redis.Redis.from_url(URL))
 def enqueue(number, kind, payload):
     job = (full_jobs.attempt, number, kind, payload)
     if kind == "scheduled":
-        queue.enqueue_in(datetime.timedelta(seconds=1), *job)
+        # RQ rounds the time down, and drops a job that is due before its producer has saved it.
+        queue.enqueue_in(datetime.timedelta(seconds=3), *job)
     else:
         queue.enqueue(*job, retry=rq.Retry(max=1) if kind == "retried" else None)
 

@@ -27,7 +27,8 @@ from resources.memory_share_test import MB, LimitedCluster, unenforced_limit
 from survival_harness import NEWER_PYTHON
 
 KB = 1024
-REFUSAL = re.compile(r"OOM|OutOfMemory|DISKFULL|when used memory")  # redis-py drops the code
+# redis-py drops the code OOM.
+REFUSAL = re.compile(r"OOM|OutOfMemory|DISKFULL|when used memory|cannot add keys")
 PUSH_INTERVAL_SECONDS = 0.25
 
 
