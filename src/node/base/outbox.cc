@@ -89,7 +89,7 @@ inline void Outbox::add_open(const Command& command, std::size_t end, ConnId own
   if (submitted_ != nullptr) {
     ++*submitted_;
   }
-  if (command.op == Op::kSet) {
+  if (command.op == Op::kSet && !limits_growth(command)) {
     return open_.push_back({end, owner});
   }
   const Fiber::NoYield no_yield;

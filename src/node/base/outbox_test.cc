@@ -43,6 +43,19 @@ TEST(OutboxSeal, CommandsBehindALongValueGoIntoTheNextRun) {
   EXPECT_EQ(outbox.open_bytes(), 0U);
 }
 
+TEST(OutboxSeal, ASetNeedsEvaluationOnlyIfItsGrowthIsChecked) {
+  for (const bool is_checked : {false, true}) {
+    Outbox outbox(ClientId(7));
+    Command set{.op = Op::kSet, .args = {"key", "v"}};
+    if (is_checked) {
+      set.flags |= kChecksGrowth;
+    }
+    outbox.push(set, ConnId(1));
+    ASSERT_EQ(outbox.seal(kFirstNamedVersion), 1U);
+    EXPECT_EQ(outbox.runs()[0].needs_evaluation, is_checked);
+  }
+}
+
 TEST(OutboxSeal, AnAdoptedBufferBecomesTheRun) {
   constexpr std::size_t kLongBytes = kMaxEntryBytes / 2;
   const Bytes value(kLongBytes, 'v');
