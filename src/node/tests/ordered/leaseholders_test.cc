@@ -92,8 +92,8 @@ TEST_F(Leaseholders, OutlastARecovery) {
 // Nodes 1, 2 and 3 are in eu, us and ap, and node 1 leads.
 class ThreeRegions : public Leaseholders {
  protected:
-  // The test network adds up to 10 ms to each of four delays. The shortest round trip is longer.
-  static constexpr Duration kSlack = 60ms;
+  // The clock may jump 10 ms after the reply. The shortest delay of a message is longer.
+  static constexpr Duration kSlack = 20ms;
 
   void SetUp() override {
     start_nodes();
