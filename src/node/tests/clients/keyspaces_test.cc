@@ -84,17 +84,18 @@ class ManyDatabases : public testing::Test {
 
 TEST_F(ManyDatabases, FlushAllLogsNothingInEmptyOnes) {
   ASSERT_EQ(ask(1, 3, "SET k v"), "OK");
-  const auto entries = [this] {
-    cluster_.run_for(200ms);
-    std::uint64_t sum = 0;
-    for (std::uint32_t database = 0; database < kDatabases; ++database) {
-      sum += group(database).last_index().value();
-    }
-    return sum;
-  };
-  const auto before = entries();
+  cluster_.run_for(200ms);
+  std::vector<Index> before;
+  for (std::uint32_t database = 0; database < kDatabases; ++database) {
+    before.push_back(group(database).last_index());
+  }
   ASSERT_EQ(ask(1, 0, "FLUSHALL"), "OK");
-  EXPECT_THAT(entries() - before, AnyOf(2U, 3U)) << "3 if a round was the last to finish";
+  cluster_.run_for(200ms);
+  unsigned longer_logs = 0;
+  for (std::uint32_t database = 0; database < kDatabases; ++database) {
+    longer_logs += group(database).last_index() > before[database] ? 1U : 0U;
+  }
+  EXPECT_THAT(longer_logs, AnyOf(2U, 3U)) << "3 if a round was the last to finish";
   EXPECT_EQ(ask(2, 3, "DBSIZE"), "0");
 }
 

@@ -177,6 +177,7 @@ TEST_F(KeyspaceLimits, KvOnceUsesTheReserveAndCanRepeatARefusedNumber) {
     alter("db1 maxmemory=30000");
     EXPECT_EQ(worker.ask(large), "1") << at;
     EXPECT_EQ(worker.ask("DEL running"), "1");
+    cluster->run_for(2s);  // the reserve of a lowered limit begins at the last reported size
   }
 }
 
