@@ -282,6 +282,8 @@ TEST_F(PartitionTest, IsOnTheReadyListOnlyWhileItHasWork) {
   run();
   EXPECT_FALSE(is_ready());
   EXPECT_EQ(lists.memory.bytes(), partition->memory_bytes());
+  run();  // stores the commit index
+  EXPECT_FALSE(is_ready());
   run();
   EXPECT_TRUE(lists.ready.empty()) << "a group of one node has no heartbeats";
 }
