@@ -52,7 +52,7 @@ class Timestamps : public testing::TestWithParam<std::string> {
         ASSERT_EQ(second.ask(set + " later"), "OK");
       }
     }
-    cluster.run_for(12s);
+    cluster.run_for(30s);  // a restarted replica needs several round trips of 8 s to catch up
     TestClient reader(cluster, 1, "t");
     for (int key = first_key; key < keys; ++key) {
       EXPECT_EQ(reader.ask("KV.AT one GET k" + std::to_string(key)), "\"later\"") << key;
