@@ -300,10 +300,8 @@ void TestCluster::turn() {
            (!node.ingests.empty() && !node.ingests_held);
     wake_at = std::min(wake_at, node.out.wake_at);
   }
-  if (!delayed_.empty()) {
-    // If the packet is due already, its receiver reacts in the next turn.
-    wake_at = std::min(wake_at, delayed_.begin()->first);
-  }
+  // If a delayed packet is due already, its receiver reacts in the next turn.
+  wake_at = delayed_.empty() ? wake_at : std::min(wake_at, delayed_.begin()->first);
   busy = busy || !packets_.empty();
   deliver();
   if (clock_stopped) {
