@@ -39,8 +39,9 @@ install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR}
         USE_SOURCE_PERMISSIONS PATTERN __pycache__ EXCLUDE PATTERN node_modules EXCLUDE)
 install(FILES packaging/prometheus-alerts.yml packaging/grafana-dashboard.json
         DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
-install(PROGRAMS packaging/daily-backup DESTINATION lib/kvorum)
+install(PROGRAMS packaging/daily-backup packaging/run-backup DESTINATION lib/kvorum)
 install(FILES packaging/kvorum.service packaging/kvorum-backup.service packaging/kvorum-backup.timer
+              packaging/kvorum-history.service
         DESTINATION lib/systemd/system)
 
 set(CPACK_GENERATOR DEB)

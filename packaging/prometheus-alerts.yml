@@ -174,6 +174,19 @@ groups:
             Cluster {{ $labels.cluster_id }} has never been backed up
           description: See docs/operating/backup.md. Remove this rule if the data is only a cache.
 
+      - alert: KvorumHistoryBehind
+        expr: >-
+          time() - (max by (job, namespace, cluster_id) (kvorum_history_timestamp_seconds) > 0)
+          > 5 * 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The history of cluster {{ $labels.cluster_id }} is more than five minutes behind
+          description: >-
+            Check the log of kvorum backup --follow. If you have stopped it for good, run
+            kvorum backup --forget.
+
       - alert: KvorumFrequentElections
         expr: increase(kvorum_elections_total[5m]) > 0
         for: 20m

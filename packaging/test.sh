@@ -100,6 +100,15 @@ test "$(systemctl is-enabled kvorum-backup.timer)" = disabled
 systemctl start kvorum-backup.service
 kvorum backup --verify /var/lib/kvorum-backup/kvorum-*.backup
 
+: the history service is off, and records a history that can be replayed
+test "$(systemctl is-enabled kvorum-history.service)" = disabled
+systemctl enable --now kvorum-history.service
+for _ in $(seq 60); do
+  if kvorum backup --from /var/lib/kvorum-history --at latest --out /tmp/past.backup; then break; fi
+  sleep 1
+done
+kvorum backup --verify /tmp/past.backup
+
 : a node with damaged data fails instead of restarting forever
 systemctl stop kvorum
 cp -p /var/lib/kvorum/CURRENT /tmp/CURRENT

@@ -18,7 +18,7 @@ CHART = PACKAGING / "helm" / "kvorum"
 API_PORT = 6443
 SLOW_DEADLINE = 180
 CONTROLLERS = ("statefulset,endpointslice,job,disruption,serviceaccount,root-ca-cert-publisher,"
-               "garbagecollector,pvc-protection")
+               "garbagecollector,pvc-protection,deployment,replicaset")
 
 
 def issue_certificate(path, subject, names=(), issuer=None):

@@ -205,6 +205,8 @@ class Pod(threading.Thread):
             data = self.kubelet.get("secrets", secret["secretName"])["data"]
             items = secret.get("items") or [{"key": key, "path": key} for key in data]
             files = {item["path"]: base64.b64decode(data[item["key"]]).decode() for item in items}
+        elif "emptyDir" in spec:
+            files = {}
         elif "configMap" in spec:
             files = self.kubelet.get("configmaps", spec["configMap"]["name"])["data"]
         else:  # what the API server adds for the service account

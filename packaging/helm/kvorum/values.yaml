@@ -115,6 +115,19 @@ backup:
   # A pod that mounts the claim for an hour, so that you can copy backups out of it.
   reader: false
 
+# A pod that records every write, so that you can go back to any time.
+history:
+  enabled: false
+  # The number of days to keep. The volume needs room for two more.
+  keep: 7
+  # Without a claim of your own, the chart creates one, which outlives the release.
+  existingClaim: ""
+  size: 100Gi
+  storageClass: ""
+  # A replay in this pod also needs memory for the keys of the largest partition.
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
 # The pods of a new installation wait for a backup, instead of bootstrapping an empty cluster.
 restore: false
 

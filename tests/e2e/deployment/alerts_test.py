@@ -18,6 +18,7 @@ EXPIRY = "kvorum_tls_certificate_expiry_timestamp_seconds"
 BUCKET = 'kvorum_request_duration_seconds_bucket{kind="write",le="%s"}'
 SYNC_BUCKET = 'kvorum_disk_sync_duration_seconds_bucket{le="%s"}'
 BACKUP = 'kvorum_last_backup_timestamp_seconds{cluster_id="%s",instance="%s"}'
+HISTORY = 'kvorum_history_timestamp_seconds{cluster_id="%s",instance="%s"}'
 INFO = 'kvorum_node_info{cluster_id="%s",instance="%s",version="%s"}'
 MEMBERS = 'kvorum_members{cluster_id="%s",instance="%s"}'
 PLACED_LEADER = 'kvorum_placement_leader{keyspace="main",partition="7"}'
@@ -38,6 +39,9 @@ HEALTHY = {
     PROBLEMS % "database-full": "0x60",
     PROBLEMS % "move-stuck": "0x60",
     PROBLEMS % "moving": "1x60",
+    HISTORY % ("a", 1): "0+60x60",
+    HISTORY % ("a", 2): "1x60",  # this node is behind
+    HISTORY % ("b", 3): "0x60",  # no follower
     "kvorum_ready": "1x60",
     "kvorum_partition_leader": "2x60",
     PLACED_LEADER: "2x60",
@@ -87,6 +91,9 @@ FAULTS = [
     (AVAILABLE % ("a", 2), "0x60", []),  # only that node is partitioned
     (PROBLEMS % "database-full", "1x60", ["DatabaseFull"]),
     (PROBLEMS % "move-stuck", "1x60", ["MoveStuck"]),
+    (HISTORY % ("a", 1), "0+60x50 3000x9", ["HistoryBehind"]),
+    (HISTORY % ("a", 1), "0+60x56 3360x3", []),
+    (HISTORY % ("b", 3), "1x55 0x4", []),  # after --forget
     ("kvorum_ready", "0x60", ["NotReady"]),
     ("kvorum_partition_leader", "0x60", ["NoLeader"]),
     (PLACED_LEADER, "0x60", ["NoLeader"]),  # no running node has a replica

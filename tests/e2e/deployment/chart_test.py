@@ -16,9 +16,11 @@ MONITORING = {"serviceMonitor": {"enabled": True, "labels": {"release": "prometh
 CONFIGURATIONS = {
     "defaults": {},
     "one node": {"replicas": 1, "backup": {"enabled": True}, "monitoring": MONITORING},
-    "stopped": {"replicas": 0, "backup": {"enabled": True, "existingClaim": "mine"}},
+    "stopped": {"replicas": 0, "backup": {"enabled": True, "existingClaim": "mine"},
+                "history": {"enabled": True, "existingClaim": "past"}},
     "cert-manager": {"replicas": 5, "auth": {"password": "a: \"b\" #c"},
                      "tls": {"issuerRef": {"name": "ca"}, "extraDnsNames": ["*.example.org"]},
+                     "history": {"enabled": True},
                      "backup": {"enabled": True}, "monitoring": MONITORING},
     "own secrets": {"auth": {"existingSecret": "login", "existingSecretKey": "123"},
                     "peerSecret": {"existingSecret": "peers"},
@@ -34,7 +36,7 @@ CONFIGURATIONS = {
                   "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
                   "persistence": {"size": "1Ti", "storageClass": "fast"},
                   "service": {"type": "NodePort", "annotations": {"a": "b"}},
-                  "backup": {"enabled": True}},
+                  "backup": {"enabled": True}, "history": {"enabled": True}},
 }
 
 
@@ -93,11 +95,19 @@ class Chart(unittest.TestCase):
             pod = release.get("statefulset/kvorum")["spec"]["template"]["spec"]
             self.assertEqual(pod["topologySpreadConstraints"][0].get("minDomains"), domains)
 
+    def test_at_most_one_follower_runs_and_none_beside_a_stopped_cluster(self):
+        for nodes, followers in ((5, 1), (0, 0)):
+            release = Release(self.plane)
+            release.apply({"replicas": nodes, "history": {"enabled": True}})
+            spec = release.get("deployment/kvorum-history")["spec"]
+            self.assertEqual((spec["replicas"], spec["strategy"]["type"]), (followers, "Recreate"))
+
     def test_bad_values_are_refused_with_their_name(self):
         release = Release(self.plane)
         for values, cause in (
                 ({"replica": 5}, "replica"), ({"replicas": 65}, "replicas"),
                 ({"backup": {"keep": 0}}, "keep"), ({"tls": {"mutual": True}}, "tls.mutual needs"),
+                ({"history": {"keep": 0}}, "keep"),
                 ({"auth": {"password": "a", "existingSecret": "b"}}, "not both"),
                 ({"auth": {}}, "set auth.existingSecret or auth.password"),
                 ({"tls": {"issuerRef": {"name": "a"}, "existingSecret": "b"}}, "not both"),

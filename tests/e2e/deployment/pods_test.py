@@ -717,6 +717,22 @@ class Disasters(PodsTest):
                          backup.read_bytes())
         self.release.kubectl("delete", "pod", "kvorum-backup-reader")
 
+    def test_a_past_backup_can_be_made_in_the_pod_of_the_history(self):
+        def replay():
+            pods = [pod for name, pod in list(self.kubelet.pods.items())
+                    if name.startswith("kvorum-history-") and pod.ready]
+            return pods and pods[0].containers["history"].container.run(
+                "kvorum backup --from /backups/history --at latest --out -".split()).stdout
+
+        def has_the_key():
+            past.write_bytes(replay() or b"")
+            return "intact: 1 key" in run("backup", "--verify", past, check=False).stdout
+        past = self.kubelet.dir / "past.backup"
+        self.helm("install", replicas=1, history={"enabled": True})
+        self.wait_for_cluster(1)
+        self.nodes[0].ask("SET", "k", "v")
+        self.wait(has_the_key, "a history with the key")
+
     def test_one_survivor_recovers_the_cluster(self):
         self.helm("install")
         self.wait_for_cluster(3)

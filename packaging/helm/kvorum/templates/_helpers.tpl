@@ -124,7 +124,7 @@ securityContext: {{ toJson .Values.podSecurityContext }}
 {{ .Values.backup.existingClaim | default (printf "%s-backup" (include "kvorum.name" .)) | quote }}
 {{- end }}
 
-{{/* The spec of a claim, from `persistence` or `backup`. */}}
+{{/* The spec of a claim, from `persistence`, `backup` or `history`. */}}
 {{- define "kvorum.claim" -}}
 accessModes: [ReadWriteOnce]
 resources: {requests: {storage: {{ .size }}}}
