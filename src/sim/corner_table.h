@@ -501,6 +501,11 @@ inline constexpr Corner kCommonCorners[] = {
     {"ranges",
      "range_clients=12 index_idle_ms=1 index_slice_keys=1 checkpoint_ms=50 log_keep_kb=1 "
      "crash_ms=1000 fault_for_ms=100 request_timeout_ms=1000 faults_end_ms=6000"},
+    // A follower reads the log from replicas that lag, while checkpoints would truncate it.
+    {"history",
+     "history_ms=30 clients=3 operations=500 think_us=30000 read_percent=10 checkpoint_ms=50 "
+     "log_keep_kb=1 clog_ms=300 cut_ms=1000 crash_ms=2000 disk_mean_us=2000 fault_for_ms=300 "
+     "request_timeout_ms=1000 faults_end_ms=5000"},
     // Contexts go to other keys, and a prefix policy trades W for R. Slow disks prolong that.
     {"leaderless-drill",
      "leaderless_drill=1 nodes=3 clients=1 operations=20 disk_mean_us=10000 faults_end_ms=0"},
