@@ -117,6 +117,24 @@ TEST(FeaturesTest, PagesOfKeysAreCompleteWhileIndexesComeAndGo) {
       0U);
 }
 
+TEST(FeaturesTest, AFollowerReadsTheCommittedLogUnderFaults) {
+  auto counts = run_seeds(test_size(2, 40), "corner=history");
+  for (const char* name : {"log entries read", "log digests compared", "log times checked",
+                           "log reads failed", "follower pauses"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
+TEST(FeaturesTest, AFollowerContinuesAcrossMovesUpgradesAndRecoveries) {
+  const std::string forwarded = "log reads without a replica";
+  EXPECT_GT(run_seeds(5, "history_ms=100 nodes=5 forwarding=1", forwarded)[forwarded], 0U);
+  auto upgraded = run_seeds(1, "history_ms=100 upgrade_ms=1000");
+  EXPECT_GT(upgraded["log reads failed"], 0U);
+  EXPECT_GT(upgraded["log entries read"], 0U);
+  const std::string loss = "recoveries with loss";
+  EXPECT_GT(run_seeds(20, "history_ms=100 lose_majority_ms=1500", loss)[loss], 0U);
+}
+
 TEST(FeaturesTest, DividedWritesAreInterruptedByFaults) {
   auto counts = run_seeds(2, "corner=partition-scope");
   EXPECT_GT(counts["divided commands"], 0U);

@@ -39,6 +39,7 @@ inline constexpr std::uint64_t kFirstExportConn = std::uint64_t{1} << 56;
 inline constexpr std::uint64_t kFirstAuditConn = std::uint64_t{1} << 57;
 inline constexpr std::uint64_t kFirstFeedConn = std::uint64_t{3} << 56;
 inline constexpr std::uint64_t kFirstScanConn = std::uint64_t{1} << 58;
+inline constexpr std::uint64_t kFirstHistoryConn = std::uint64_t{5} << 56;
 inline constexpr std::uint64_t kFirstShardConn = std::uint64_t{1} << 59;
 inline constexpr std::uint64_t kFirstOperatorConn = std::uint64_t{1} << 60;
 

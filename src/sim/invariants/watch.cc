@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "model/clock_offset.h"
 #include "node/replication/ordered/checkpoint/tombstones.h"
 #include "node/replication/ordered/integrity/integrity.h"
 #include "node/replication/ordered/series.h"
@@ -16,6 +17,10 @@ namespace {
 constexpr std::uint64_t kRemembered = 4096;  // entries whose bytes are compared, behind the last
 
 }  // namespace
+
+std::uint64_t Watch::sum_of(const Entry& entry) {
+  return checksum(*entry.payload) ^ static_cast<std::uint64_t>(entry.stamp.value());
+}
 
 bool Watch::on_disk(const store::Store& store, PartitionId id, Index index, Term term) {
   const auto extent = store.log(id);
@@ -57,6 +62,7 @@ void Watch::started(const Server& server, Instant now) {
 
 void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   now_ = now;
+  compactions_.clear();
   if (!out.fatal.empty() && server.store().healthy() && !server.short_scans().has_struck() &&
       !server.runs_on_copy()) {
     fail_("a good disk holds what was written",
@@ -127,6 +133,8 @@ void Watch::follow(const Server& server, const store::Operation& operation) {
     log.base_term = reset->base_term;
     log.terms.clear();
     ++snapshots_;
+  } else if (const auto* compaction = std::get_if<store::CompactLog>(&operation)) {
+    compactions_.push_back(*compaction);
   }
 }
 
@@ -150,12 +158,13 @@ void Watch::append(const Server& server, const store::AppendLog& append) {
     }
     log.terms.resize(entry.index - log.base - 1);
     log.terms.push_back(entry.term);
-    const auto sum = checksum(*entry.payload) ^ static_cast<std::uint64_t>(entry.stamp.value());
+    const auto sum = sum_of(entry);
     const auto part = node::SeriesPart::of(entry).value_or(node::SeriesPart{});
     const auto [known, fresh] = entries.try_emplace(
         {entry.index, entry.term}, Seen{sum, entry.stamp, now_, entry.type, part.first, part.last});
     if (fresh) {
       check_stamp(server, append.partition, entry);
+      has_clock_step_ = has_clock_step_ || ClockStep::of(entry).has_value();
       if (entry.type == EntryType::kConfig && raft::decode(*entry.payload, known->second.config)) {
         check_new_config(server, append.partition, known->second.config);
       }
@@ -331,6 +340,11 @@ std::pair<Index, Term> Watch::last_committed(PartitionId id) const {
   return {Index(group->second.decided.size()), group->second.decided.back().term};
 }
 
+const Watch::Decided* Watch::committed_entry(PartitionId id, Index index) const {
+  const bool is_committed = index && index <= last_committed(id).first;
+  return is_committed ? &groups_.at(id).decided[index.value() - 1] : nullptr;
+}
+
 void Watch::decide(const Server& server, PartitionId id, Index index, Term term) {
   auto& decided = groups_[id].decided;
   if (index.value() <= decided.size()) {
@@ -402,6 +416,9 @@ void Watch::check_durability(const Server& server, PartitionId id, Index index, 
 void Watch::follow_committed(Group& group, Index index, Term term) {
   const auto found = group.entries.find({index, term});
   const auto seen = found != group.entries.end() ? found->second : Seen{};
+  if (found != group.entries.end()) {
+    group.decided.back().sum = seen.sum;
+  }
   if (seen.type == EntryType::kConfig) {
     group.config = seen.config;
   }
@@ -438,11 +455,15 @@ void Watch::check_state(const Server& server, PartitionId id) {
                  fmt::format("node {} has stopped at entry {} of partition {}, inside a series",
                              server.id().value(), applied.value(), id.value()));
   }
+  for (auto i = applied.value(); i > 0 && decided[i - 1].applied_at == Instant::max(); --i) {
+    decided[i - 1].applied_at = now_;
+  }
   auto& state = decided[applied.value() - 1];
   // Where the next entry's script was tried, log time is its own already, and some rows are gone.
   const auto time = machine.log_time();
   if (!state.has_digest || time < state.log_time) {
     state.digest = machine.digest();
+    state.keys = machine.size();
     state.log_time = time;
     state.has_digest = true;
   } else if (time == state.log_time && state.digest != machine.digest() && id != corrupted_) {

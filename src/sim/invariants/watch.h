@@ -30,6 +30,21 @@ class Watch {
  public:
   using Fail = std::function<void(const char* invariant, const std::string& why)>;
 
+  struct Decided {
+    Term term;
+    Instant at = {};
+    Term committed_in = {};    // later than `term` if another leader committed the entry
+    std::uint64_t digest = 0;  // of the state behind it, once somebody was seen there
+    std::uint64_t keys = 0;
+    bool has_digest = false;
+    WallMs log_time = {};
+    bool continues_series = false;
+    std::optional<std::uint64_t> sum = {};  // sum_of() the entry, if it was still remembered
+    Instant applied_at = Instant::max();    // by the first node
+  };
+
+  static std::uint64_t sum_of(const Entry& entry);
+
   Watch(const std::map<NodeId, std::unique_ptr<Server>>& servers, std::uint32_t partitions,
         Fail fail)
       : servers_(servers), fail_(std::move(fail)) {
@@ -56,6 +71,8 @@ class Watch {
   std::map<PartitionId, Instant> on_recovery();
   // Of the keys, if a replica was seen in that state.
   std::optional<std::uint64_t> digest_at(PartitionId id, Index index, WallMs log_time) const;
+  // Null unless a replica was seen there, and none was corrupted.
+  const Decided* state_at(PartitionId id, Index index) const;
 
   // The nodes that have ever had entries of the partition.
   const std::set<NodeId>& holders(PartitionId id) const { return groups_.at(id).holders; }
@@ -63,6 +80,11 @@ class Watch {
   const raft::Config& config(PartitionId id) const { return groups_.at(id).config; }
   // Of the last entry that any node has committed; zeros if there is none.
   std::pair<Index, Term> last_committed(PartitionId id) const;
+  // Null unless a node has committed that index.
+  const Decided* committed_entry(PartitionId id, Index index) const;
+  // Those of the last event-loop iteration.
+  const std::vector<store::CompactLog>& compactions() const { return compactions_; }
+  bool has_clock_step() const { return has_clock_step_; }  // in any log so far
 
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
@@ -98,15 +120,6 @@ class Watch {
     Index last() const { return base + terms.size(); }
     Term at(Index index) const { return index == base ? base_term : terms[index - base - 1]; }
     bool holds(Index index) const { return index >= base && index <= last(); }
-  };
-  struct Decided {
-    Term term;
-    Instant at = {};
-    Term committed_in = {};    // later than `term` if another leader committed the entry
-    std::uint64_t digest = 0;  // of the state behind it, once somebody was seen there
-    bool has_digest = false;
-    WallMs log_time = {};
-    bool continues_series = false;
   };
   struct Seen {  // an entry, when its leader made it
     std::uint64_t sum = 0;
@@ -168,6 +181,8 @@ class Watch {
   std::optional<PartitionId> corrupted_;
   Generations generations_;
   NodeId first_alarm_;
+  std::vector<store::CompactLog> compactions_;
+  bool has_clock_step_ = false;
   std::uint64_t deletions_ = 0;
   std::uint64_t elections_ = 0;
   std::uint64_t committed_ = 0;

@@ -61,14 +61,14 @@ Instant Watch::forget_lost_entries(PartitionId id) {
 }
 
 std::optional<std::uint64_t> Watch::digest_at(PartitionId id, Index index, WallMs log_time) const {
-  const auto group = groups_.find(id);
-  if (group == groups_.end() || id == corrupted_ || !index ||
-      index.value() > group->second.decided.size()) {
-    return std::nullopt;
-  }
-  const auto& state = group->second.decided[index.value() - 1];
-  return state.has_digest && state.log_time == log_time ? std::optional(state.digest)
-                                                        : std::nullopt;
+  const auto* state = state_at(id, index);
+  return state != nullptr && state->log_time == log_time ? std::optional(state->digest)
+                                                         : std::nullopt;
+}
+
+const Watch::Decided* Watch::state_at(PartitionId id, Index index) const {
+  const auto* state = committed_entry(id, index);
+  return state != nullptr && state->has_digest && id != corrupted_ ? state : nullptr;
 }
 
 }  // namespace kvorum::sim
