@@ -1,4 +1,5 @@
-// Which database of the target receives each database of the source (--map-db, --only-db).
+// Which database of the target receives each database of the source (--map-db, --only-db), and
+// which keys (--match).
 #pragma once
 
 #include <cstdint>
@@ -6,6 +7,7 @@
 #include <optional>
 
 #include "base/error.h"
+#include "kv/base/glob.h"
 
 namespace kvorum::app::importer {
 
@@ -39,10 +41,15 @@ class DatabaseMap {
   void restrict_to(std::uint64_t from) { only_ = from; }
   std::optional<std::uint64_t> only() const { return only_; }
   bool includes(std::uint64_t from) const { return only_.value_or(from) == from; }
-  bool includes_functions() const { return !only_; }
+  bool includes_functions() const { return !only_ && !pattern_; }
+
+  // Leaves out the keys that do not match, and the functions.
+  void restrict_to_keys(ByteView pattern) { pattern_.emplace(pattern); }
+  bool includes_key(ByteView name) const { return !pattern_ || pattern_->matches(name); }
 
  private:
   std::optional<std::uint64_t> only_;
+  std::optional<kv::Glob> pattern_;
   std::map<std::uint64_t, std::uint64_t> targets_;  // by source
   std::map<std::uint64_t, std::uint64_t> sources_;  // by target
 };

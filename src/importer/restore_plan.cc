@@ -7,7 +7,6 @@
 #include <thread>
 #include <vector>
 
-#include "base/parse.h"
 #include "base/shown_text.h"
 #include "text/counts.h"
 
@@ -73,8 +72,9 @@ Result<void> check_value_size(const rdb::Key& key, const TargetInfo& info) {
 }
 
 // Runs a Loader whose commands are only measured.
-Result<void> measure_source(const Dataset& dataset, const Destination& to, bool replaces,
-                            Footprint& footprint, SampleRequests& samples) {
+Result<void> measure_source(const Dataset& dataset, const Destination& to,
+                            const RestorePlan::Options& options, Footprint& footprint,
+                            SampleRequests& samples) {
   WriteSizer sizer;
   Loader loader(to.target, to.info, to.console, nullptr);
   loader.measure([&](const rdb::Key& key, Arguments request, const Target::OnReply&) {
@@ -84,10 +84,13 @@ Result<void> measure_source(const Dataset& dataset, const Destination& to, bool 
   Result<void> sizes;
   std::uint64_t longest = 0;
   const auto on_key = [&](const rdb::Key& key) {
+    if (options.existing != nullptr && options.existing->contains(key)) {
+      return Result<void>();
+    }
     if (to.info.obstacle(key).empty()) {
       return loader.load_key(key);
     }
-    if (replaces && key.info.longest > longest &&
+    if (options.replaces && key.info.longest > longest &&
         key.deadline_ms.value_or(INT64_MAX) > to.target.now_ms()) {
       if (auto checked = check_value_size(key, to.info); !checked) {
         sizes = std::move(checked);
@@ -211,18 +214,16 @@ Result<void> check_permissions(const client::Endpoint& endpoint, std::uint64_t d
 // 0 if the user may not run transactions, or if the target has not reported its partitions.
 std::uint64_t max_transaction_bytes(const client::Endpoint& endpoint, const Capacity& capacity,
                                     std::uint64_t database) {
-  constexpr ByteView kSetting = "command_memory_bytes";
   auto trial = open_trial_transaction(endpoint, database);
-  const auto setting = trial && trial->call({"EXEC"})
-                           ? trial->call({"CONFIG", "GET", kSetting})
-                           : Result<wire::Reply>(fail(ErrorCode::kRefused));
-  if (!setting || capacity.members == 0) {
+  const auto command_memory = trial && trial->call({"EXEC"})
+                                  ? read_command_memory(*trial)
+                                  : Result<std::uint64_t>(fail(ErrorCode::kRefused));
+  if (!command_memory || capacity.members == 0) {
     return 0;
   }
   // A node holds several copies of a transaction, and its queue grows by doubling.
-  const auto command_memory = parse_number<std::uint64_t>(field_of(*setting, kSetting).text);
   auto bytes = kMaxLastTransactionBytes;
-  for (const auto limit : {command_memory.value_or(0), capacity.client_memory}) {
+  for (const auto limit : {*command_memory, capacity.client_memory}) {
     bytes = limit != 0 ? std::min(bytes, limit / 8) : bytes;
   }
   return bytes;
@@ -240,9 +241,10 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
   }
   RestorePlan plan(to, database, {capacity->partitions, to.info.merging.contains(database)});
   SampleRequests samples;
+  const bool is_live = options.existing != nullptr;
   const auto fit = [&] {
     FitRules rules{options.original ? options.original->maxmemory.value_or(0) : 0,
-                   !options.has_later_commands};
+                   !options.has_later_commands && !is_live};
     auto last = fit_maxmemory(plan.source_, *capacity, rules);
     if (last && last->kind == LastWrite::Kind::kTransaction) {
       const auto max_bytes =
@@ -255,8 +257,8 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
     }
     return last;
   };
-  return measure_source(dataset, to, options.replaces, plan.source_, samples)
-      .and_then([&] { return plan.check_nodes(*capacity); })
+  return measure_source(dataset, to, options, plan.source_, samples)
+      .and_then([&] { return plan.check_nodes(*capacity, is_live); })
       .and_then(fit)
       .and_then([&](const LastWrite& last) {
         plan.last_write_ = last;
@@ -271,14 +273,19 @@ Result<RestorePlan> RestorePlan::make(const Dataset& dataset, const Destination&
 }
 
 // Updates the capacity. Near a node's limits, only a sample that is newer than this call counts.
-Result<void> RestorePlan::check_nodes(Capacity& capacity) const {
+Result<void> RestorePlan::check_nodes(Capacity& capacity, bool keeps_keys) const {
   if (needs_fresh_samples(source_, capacity)) {
     std::this_thread::sleep_for(kUsageSampleAge);
   } else if (!capacity.placement.empty() && capacity.maxmemory.limit != 0) {
     std::this_thread::sleep_for(kReportDelay);
   }
   return read_capacity(to_, database_)
-      .transform([&capacity](Capacity current) { capacity = std::move(current); })
+      .transform([&](Capacity current) {
+        capacity = std::move(current);
+        if (keeps_keys) {
+          capacity.keep_present_keys();
+        }
+      })
       .and_then([&] { return fit_key_memory(source_, capacity); })
       .and_then([&] { return fit_disks(source_, capacity); });
 }

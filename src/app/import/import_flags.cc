@@ -43,9 +43,23 @@ void add_import_verb(CLI::App& app, int& exit_code) {
               "FROM=TO copies a database to another number or to a keyspace; can be repeated")
           ->type_name("MAPPING")
           ->allow_extra_args(false);
-  verb->add_flag("--finish", job.finish,
-                 "After a killed import: activate its TTLs, and open its databases")
-      ->excludes(sources, follow, replace, users, acl_file, verify, verify_only, mappings);
+  auto* match = verb->add_option_function<std::string>(
+                        "--match", [&job](const std::string& pattern) { job.match = pattern; },
+                        "Copy only the keys that match this pattern, as in SCAN")
+                    ->type_name("GLOB");
+  auto* missing_only = verb->add_flag("--missing-only", job.missing_only,
+                                      "Import into a live database, and keep its existing keys")
+                           ->excludes(verify_only);
+  auto* overwrite = verb->add_flag("--overwrite", job.overwrite,
+                                   "Import into a live database, and replace keys that exist")
+                        ->excludes(verify_only, missing_only);
+  auto* finish =
+      verb->add_flag("--finish", job.finish,
+                     "After a killed import: activate its TTLs, and open its databases")
+          ->excludes(sources, follow, replace, users, acl_file, verify, verify_only, mappings);
+  for (auto* selective : {match, missing_only, overwrite}) {
+    selective->excludes(follow, replace, users, acl_file, finish);
+  }
   verb->add_option("--source-cacert", flags->source_tls.authority,
                    "The CA of a rediss:// source, if the system does not trust it")
       ->check(CLI::ExistingFile);

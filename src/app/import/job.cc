@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "app/common/verbs.h"
+#include "app/import/advice.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "importer/replay/determinism.h"
@@ -26,7 +27,6 @@
 namespace kvorum::app::importer {
 namespace {
 
-constexpr ByteView kStartOver = "Run the import again with --replace.";
 constexpr const char* kNoExpiry = "; its keys do not expire";
 
 constexpr const char* kClosedNotice =
@@ -35,22 +35,6 @@ constexpr const char* kClosedNotice =
 constexpr const char* kPostponementNotice =
     "Until the import ends, the target's keys do not expire, and their TTLs show thousands of "
     "years. If it is killed, run it again with --replace.";
-
-// A repetition alone would stop at the same limit.
-ByteView advice_after(const Error& error) {
-  using enum ErrorCode;
-  if (error.code == kOtherHistory) {
-    return "This copy may now be the only one. If the source's present data is right, run the "
-           "import again with --replace, which deletes the copy.";
-  }
-  if (error.code == kOom || error.code == kDiskFull || error.code == kExecAbort) {
-    return "Make room, and then run the import again with --replace.";
-  }
-  return error.code == kBusy || error.code == kNoPerm
-             ? "Check the user's permissions and quotas, and then run the import again with "
-               "--replace."
-             : kStartOver;
-}
 
 bool has_commands(const Part& part) {
   return part.commands_offset && *part.commands_offset < part.file.bytes().size();
@@ -87,8 +71,8 @@ Result<void> check_has_importable_key(const Dataset& dataset, const TargetInfo& 
   if (found) {
     return {};
   }
-  return read ? fail(ErrorCode::kConfig,
-                     "--only-db: none of the database's keys can be imported; {}", reason)
+  return read ? fail(ErrorCode::kConfig, "--only-db: none of the selected keys can be imported; {}",
+                     reason)
               : read;
 }
 
@@ -151,9 +135,14 @@ Result<void> Job::connect() {
   }
   return Target::open(options_.target).and_then([this](Target target) {
     target_.emplace(std::move(target));
-    return options_.only ? inspect_selection(*options_.only)
+    auto inspected = options_.only
+                         ? inspect_selection(*options_.only)
                          : inspect_target(*target_, options_.destinations, false)
                                .transform([this](TargetInfo info) { info_ = std::move(info); });
+    if (options_.is_selective()) {
+      info_.mapping.restrict_to_keys(options_.match.value_or("*"));
+    }
+    return inspected;
   });
 }
 
@@ -224,6 +213,12 @@ Result<void> Job::copy() {
   return fetch().and_then([&](const Dataset& dataset) -> Result<void> {
     const auto& parts = dataset.parts();
     if (dataset.summary().commands > 0) {
+      if (options_.is_selective()) {
+        return fail(ErrorCode::kConfig,
+                    "--match, --missing-only and --overwrite need a snapshot, and {} has the "
+                    "commands of an append-only file; rewrite it with BGREWRITEAOF first",
+                    std::ranges::find_if(parts, has_commands)->name);
+      }
       // A command such as FLUSHALL would also affect the keys of the other sources.
       if (options_.paths.size() > 1 || std::ranges::count(parts, true, &Part::has_snapshot) > 1) {
         return fail(ErrorCode::kConfig,
@@ -242,12 +237,17 @@ Result<void> Job::copy() {
       console_.print("This is the base of an append-only file. Later writes are not part of it.");
     }
     auto loaded = options_.verify_only ? Result<void>() : load(dataset);
-    if (loaded && backup_keyspace_ && !options_.verify_only) {
-      loaded = report_lost_settings(*backup_keyspace_, dataset, destination());
-    } else if (!backup_keyspace_) {
+    if (!backup_keyspace_ || options_.is_selective()) {
       for (const auto& feed : dataset.summary().omitted_feeds) {
-        console_.print(fmt::format("The export has omitted the feed '{}'.", feed));
+        console_.print(fmt::format("The {} has omitted the feed '{}'.",
+                                   backup_keyspace_ ? "import" : "export", feed));
       }
+    } else if (loaded && !options_.verify_only) {
+      loaded = report_lost_settings(*backup_keyspace_, dataset, destination());
+    }
+    if (loaded && options_.is_live() && !options_.match && !options_.only &&
+        dataset.summary().has_functions) {
+      console_.print("note: --missing-only and --overwrite do not import the source's functions");
     }
     return loaded && verifies ? verify(dataset) : loaded;
   });
@@ -284,7 +284,8 @@ Result<std::vector<Part>> Job::take_files() {
   if (!backup_keyspace_) {
     return files;
   }
-  return convert_backup(files[0], *backup_keyspace_, WallMs(target_->now_ms()), console_)
+  return convert_backup(files[0], *backup_keyspace_, info_.mapping, WallMs(target_->now_ms()),
+                        console_)
       .transform([](Part converted) {
         std::vector<Part> parts;
         parts.push_back(std::move(converted));
@@ -294,6 +295,11 @@ Result<std::vector<Part>> Job::take_files() {
 
 // A wrong number, or a backup from after the loss, must not look like a successful restore.
 Result<void> Job::check_selection_has_data(const Dataset::Summary& summary) const {
+  if (options_.match && summary.keys + summary.commands == 0) {
+    return fail(ErrorCode::kConfig, "--match: no key of the source{} matches {}",
+                options_.only ? "'s database " + options_.only->database : "",
+                shown(*options_.match));
+  }
   if (!options_.only || options_.follow || !summary.scope.databases.empty()) {
     return {};
   }
@@ -336,7 +342,11 @@ Result<void> Job::prepare_databases(const Dataset& dataset, bool postpones) {
   auto existing = scope;
   std::erase_if(existing.databases,
                 [this](std::uint64_t database) { return !info_.databases.contains(database); });
-  return (options_.replace ? Result<void>() : check_empty(*target_, existing))
+  const ByteView remedy =
+      options_.match ? "add --missing-only to keep existing keys, or --overwrite to replace them"
+                     : "--replace deletes them first";
+  return (options_.replace || options_.is_live() ? Result<void>()
+                                                 : check_empty(*target_, existing, remedy))
       .and_then([&] { return create_databases(*target_, info_, scope.databases, console_); })
       .and_then([&] {
         return postpones ? mark_databases(*target_, info_, scope.databases) : Result<void>();
@@ -377,7 +387,25 @@ Result<void> Job::open_databases(Result<void> imported) {
   return imported ? opened : imported;
 }
 
+Result<Loader::Live> Job::inspect_live(const Dataset& dataset) {
+  if (!options_.is_live()) {
+    return Loader::Live();
+  }
+  return ExistingKeys::find(dataset, *target_, info_, console_)
+      .and_then([this](ExistingKeys keys) {
+        existing_ = std::move(keys);
+        return read_command_memory(*target_);
+      })
+      .transform([this](std::uint64_t bytes) {
+        return Loader::Live{&existing_, options_.overwrite, bytes};
+      });
+}
+
 Result<void> Job::load(const Dataset& dataset) {
+  const auto live = inspect_live(dataset);
+  if (!live) {
+    return std::unexpected(live.error());
+  }
   if (auto planned = plan_users(scope_of(dataset).databases); !planned) {
     return planned;
   }
@@ -389,9 +417,10 @@ Result<void> Job::load(const Dataset& dataset) {
   }
   std::optional<RestorePlan> plan;
   if (options_.only) {
-    auto made = RestorePlan::make(dataset, destination(),
-                                  {options_.target, backup_keyspace_, options_.replace,
-                                   options_.follow || dataset.summary().commands > 0});
+    auto made =
+        RestorePlan::make(dataset, destination(),
+                          {options_.target, backup_keyspace_, options_.replace,
+                           options_.follow || dataset.summary().commands > 0, live->existing});
     if (!made) {
       return std::unexpected(made.error());
     }
@@ -406,13 +435,14 @@ Result<void> Job::load(const Dataset& dataset) {
     console_.print(info_.supports_marks ? kClosedNotice : kPostponementNotice);
   }
   Loader loader(*target_, info_, console_, postpones ? &postponed_ : nullptr);
+  loader.set_live(*live);
   auto loaded = plan ? plan->load(dataset, loader) : loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
-    state_ =
-        fmt::format("The target has an incomplete copy, with about {} of {}{}. {}",
-                    with_commas(counts.keys), counted(summary.keys, "key"),
-                    activate_ttls(destination()) ? "" : kNoExpiry, advice_after(loaded.error()));
+    state_ = fmt::format("The target has an incomplete copy, with about {} of {}{}. {}",
+                         with_commas(counts.keys + counts.kept), counted(summary.keys, "key"),
+                         activate_ttls(destination()) ? "" : kNoExpiry,
+                         advice_after(loaded.error(), options_, loader.unfinished_key()));
     return loaded;
   }
   if (!dataset.parts()[0].has_snapshot && summary.commands > 0) {
@@ -420,7 +450,7 @@ Result<void> Job::load(const Dataset& dataset) {
   }
   const auto shards = std::ranges::count(dataset.parts(), true, &Part::has_snapshot);
   print_result(fmt::format(
-      "Imported {}{}{}{}{}", counted(counts.keys, "key"),
+      "Imported {}{}{}{}{}{}", counted(counts.keys, "key"),
       counts.libraries == 0 ? ""
                             : fmt::format(" and {} function librar{}", counts.libraries,
                                           counts.libraries == 1 ? "y" : "ies"),
@@ -428,6 +458,7 @@ Result<void> Job::load(const Dataset& dataset) {
       : summary.commands > 0 ? " from the snapshot"
                              : "",
       destination_text(info_),
+      counts.kept == 0 ? "" : "; kept " + counted(counts.kept, "existing key"),
       counts.expired == 0 ? "" : fmt::format("; {} had expired", counted(counts.expired, "key"))));
   state_ = "The import has finished, but was not verified.";
   return {};
@@ -488,10 +519,11 @@ Result<void> Job::follow(Follower& follower) {
   console_.print("Following the source. To cut over, stop its writers and then press Ctrl-C.");
   const auto followed = follower.follow();
   const auto restored = activate_ttls(destination());
-  state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
-                       target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
-                       restored ? "" : kNoExpiry,
-                       followed ? kStartOver : advice_after(followed.error()));
+  state_ =
+      fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
+                  target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
+                  restored ? "" : kNoExpiry,
+                  followed ? std::string(kStartOver) : advice_after(followed.error(), options_));
   return followed ? restored : followed;
 }
 
@@ -518,7 +550,7 @@ Result<void> Job::finish_cutover(Follower& follower) {
     if (auto same = follower.check_history(); !same) {
       state_ =
           fmt::format("The target has the writes up to the cutover, but some keys may be wrong. {}",
-                      advice_after(same.error()));
+                      advice_after(same.error(), options_));
       return same;
     }
     console_.forget_omissions();
@@ -535,7 +567,10 @@ Result<void> Job::finish_cutover(Follower& follower) {
 Result<void> Job::verify(const Dataset& dataset) {
   const bool exact_deadlines = !(options_.follow && dataset.summary().has_relative_ttls);
   Verifier verifier(*target_, info_, console_, exact_deadlines);
-  return verifier.verify(dataset, scope_of(dataset)).transform([&] {
+  const auto scope = options_.is_selective() ? Scope() : scope_of(dataset);
+  const auto verified = options_.missing_only ? verifier.verify(dataset, scope, existing_)
+                                              : verifier.verify(dataset, scope);
+  return verified.transform([&] {
     differences_ = verifier.differences();
     if (differences_ == 0) {
       print_result(fmt::format("Verified {}: no differences", counted(verifier.keys(), "key")));

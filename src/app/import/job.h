@@ -9,6 +9,7 @@
 #include "importer/job_options.h"
 #include "importer/replay/follower.h"
 #include "importer/selection.h"
+#include "importer/target/loader.h"
 #include "importer/target/user_import.h"
 
 namespace kvorum::app::importer {
@@ -35,6 +36,7 @@ class Job {
   Scope scope_of(const Dataset& dataset) const;
   Result<void> prepare_databases(const Dataset& dataset, bool postpones);
   Result<void> open_databases(Result<void> imported);
+  Result<Loader::Live> inspect_live(const Dataset& dataset);
   Result<void> load(const Dataset& dataset);
   Result<void> replay(const Dataset& dataset);
   void report_uncertain(std::uint64_t database, Arguments command);
@@ -54,6 +56,7 @@ class Job {
   std::optional<std::vector<SourceUser>> source_users_;
   std::optional<UserImport> users_;
   PostponedDeadlines postponed_;
+  ExistingKeys existing_;                       // of a live destination
   std::string state_ = "Nothing was written.";  // follows an error message
   std::uint64_t differences_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "importer/source/backup_file.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "importer/source/backup_cursor.h"
@@ -58,11 +59,11 @@ class BackupConverter {
         file_(std::move(file)),
         options_(read_options({backup}, console, "Reading the backup")) {}
 
-  Result<Snapshot> run() {
+  Result<Snapshot> run(const DatabaseMap& mapping) {
     piece_ = rdb::kFileSignature;
     piece_ += layout_.partition_header(keyspace_.first_partition).value_or(Bytes());
-    node::BackupChecker checker([this](const node::BackupPartition& partition, const auto&) {
-      return convert_partition(partition);
+    node::BackupChecker checker([&](const node::BackupPartition& partition, const auto&) {
+      return convert_partition(partition, mapping);
     });
     for (auto frame = frames_.next(); !frame || *frame; frame = frames_.next()) {
       const auto added = frame.and_then([&](const auto& read) {
@@ -96,7 +97,8 @@ class BackupConverter {
   }
 
   // Its digest has been checked. The cursor is empty if it belongs to another keyspace.
-  Result<void> convert_partition(const node::BackupPartition& partition) {
+  Result<void> convert_partition(const node::BackupPartition& partition,
+                                 const DatabaseMap& mapping) {
     if (partition.id == kMetaPartition) {
       leaderless_offset_ = partition.record.clock_offset;
     }
@@ -104,6 +106,11 @@ class BackupConverter {
     Result<void> converted;
     cursor.seek({&kv::kRowType, 1});
     while (converted && cursor.valid() && kv::Machine::is_client_key(cursor.key())) {
+      const auto stored = cursor.key();
+      if (!mapping.includes_key(stored.substr(std::min(kv::kRowKeyHead, stored.size())))) {
+        cursor.next();
+        continue;
+      }
       node::put_rdb_tag(kv::decode_row(cursor.value()).value_or(kv::StoredRow()).tag, piece_);
       const kv::ExportLimits one_key{piece_.size() + 1, SIZE_MAX, partition.record.clock_offset};
       converted = kv::export_keys(cursor, one_key, piece_);
@@ -156,8 +163,8 @@ Result<KeyspaceTable> read_backup_keyspaces(const Part& backup) {
       .transform_error(with_name_of(backup));
 }
 
-Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs now,
-                            Console& console) {
+Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace,
+                            const DatabaseMap& mapping, WallMs now, Console& console) {
   KeyspaceTable table;
   table.keyspaces.push_back(keyspace);
   return TempFile::create().and_then([&](TempFile file) {
@@ -165,7 +172,7 @@ Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs
         .and_then([&](node::RdbLayout layout) {
           return BackupConverter(backup.file.bytes(), keyspace, std::move(layout), now,
                                  std::move(file), console)
-              .run();
+              .run(mapping);
         })
         .transform([&](Snapshot converted) { return Part{std::move(converted), backup.name}; })
         .transform_error(with_name_of(backup));

@@ -10,8 +10,8 @@ namespace kvorum::app::importer {
 Result<KeyspaceTable> read_backup_keyspaces(const Part& backup);
 
 // Checks the whole backup, and returns a temporary RDB file that has the keyspace under its number.
-// The file has a warning for whatever it lacks of that keyspace.
-Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace, WallMs now,
-                            Console& console);
+// It may lack the keys that `mapping` leaves out, and has a warning for whatever else it lacks.
+Result<Part> convert_backup(const Part& backup, const Keyspace& keyspace,
+                            const DatabaseMap& mapping, WallMs now, Console& console);
 
 }  // namespace kvorum::app::importer

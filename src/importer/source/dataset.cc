@@ -67,6 +67,9 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
               summary_.skipped_databases.insert(key.database);
               return Result<void>();
             }
+            if (!mapping_.includes_key(key.name)) {
+              return Result<void>();
+            }
             ++summary_.keys;
             if (!part.is_download) {
               key_hashes.push_back(key_hash(key.database, key.name));
@@ -76,7 +79,11 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             }
             return add_to_scope(key.database);
           },
-      .on_library = [this](ByteView) { summary_.scope.functions = mapping_.includes_functions(); },
+      .on_library =
+          [this](ByteView) {
+            summary_.has_functions = true;
+            summary_.scope.functions = mapping_.includes_functions();
+          },
       .on_property =
           [&](ByteView name, ByteView value) {
             if (name == "repl-stream-db") {
@@ -178,9 +185,13 @@ class Dataset::Pass {
   Result<void> on_key(const rdb::Key& key) {
     last_database_ = key.database;
     last_key_ = key.name;
-    if (!dataset_.mapping_.includes(key.database) || !dataset_.is_current(*part_, key) ||
+    const auto tag = std::exchange(next_tag_, {});
+    if (!is_selected(key.database, key.name) || !dataset_.is_current(*part_, key) ||
         is_duplicate(key)) {
       return {};
+    }
+    if (!tag.empty() && visitor_.on_property) {
+      visitor_.on_property(node::kRdbTagProperty, tag);
     }
     return dataset_.mapping_.target_of(key.database).and_then([&](std::uint64_t database) {
       if (database == key.database) {
@@ -190,6 +201,10 @@ class Dataset::Pass {
       mapped.database = database;
       return visitor_.on_key(mapped);
     });
+  }
+
+  bool is_selected(std::uint64_t database, ByteView name) const {
+    return dataset_.mapping_.includes(database) && dataset_.mapping_.includes_key(name);
   }
 
   bool is_duplicate(const rdb::Key& key) {
@@ -226,11 +241,11 @@ class Dataset::Pass {
 
   void on_aux_field(ByteView name, ByteView value) {
     if (name == node::kRdbTagProperty) {
-      return visitor_.on_property ? visitor_.on_property(name, value) : void();
+      next_tag_ = value;
+      return;
     }
     const auto kind = classify_aux_field(name, value);
-    if (kind == AuxField::kMemberTtl && last_database_ &&
-        dataset_.mapping_.includes(*last_database_)) {
+    if (kind == AuxField::kMemberTtl && last_database_ && is_selected(*last_database_, last_key_)) {
       on_omission_(key_text(*last_database_, last_key_),
                    "the TTLs of its members (KeyDB); the key is imported without them");
     } else if (kind == AuxField::kSearch) {
@@ -250,6 +265,7 @@ class Dataset::Pass {
   const Part* part_ = nullptr;
   std::optional<std::uint64_t> last_database_;  // empty before the part's first key
   Bytes last_key_;
+  Bytes next_tag_;  // reported only if its key is
   std::map<std::pair<std::uint64_t, Bytes>, const Part*> first_parts_;  // of repeated keys
   std::map<Bytes, std::uint64_t> libraries_;  // the checksum of the code, by name
 };

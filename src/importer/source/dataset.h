@@ -39,6 +39,7 @@ class Dataset {
     std::uint64_t commands = 0;                 // the writes that follow them
     bool has_relative_ttls = false;             // in the replication stream
     bool is_aof_base = false;
+    bool has_functions = false;            // even if they are left out
     std::set<std::string> omitted_feeds;   // that an export or a converted backup names
     std::set<std::string> unknown_fields;  // the names of auxiliary fields
   };

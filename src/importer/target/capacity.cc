@@ -1,6 +1,7 @@
 #include "importer/target/capacity.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "health/field_decoder.h"
 #include "health/info.h"
@@ -164,6 +165,15 @@ Capacity Capacity::parse(ByteView info, const std::string& keyspace,
     capacity.maxmemory = parse_maxmemory(info, fields, keyspace);
   }
   return capacity;
+}
+
+void Capacity::keep_present_keys() {
+  maxmemory.used_by_kept_keys += std::exchange(maxmemory.used_by_destination, 0);
+  keys = 0;
+  key_memory.reset();
+  for (auto& partition : placement) {
+    partition.keys = 0;
+  }
 }
 
 }  // namespace kvorum::app::importer

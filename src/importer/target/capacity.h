@@ -20,6 +20,7 @@ struct Capacity {
     bool is_own = false;
     std::uint64_t used_by_destination = 0;
     std::uint64_t used_by_others = 0;
+    std::uint64_t used_by_kept_keys = 0;  // of the destination
   };
   struct Node {
     std::uint32_t id = 0;
@@ -37,6 +38,9 @@ struct Capacity {
   // a `number`, it was selected, and `key_count` is its DBSIZE.
   static Capacity parse(ByteView info, const std::string& keyspace,
                         std::optional<std::uint64_t> number, std::uint64_t key_count);
+
+  // For an import that deletes nothing: the destination's present keys release no space.
+  void keep_present_keys();
 
   std::string name;
   bool exists = false;

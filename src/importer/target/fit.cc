@@ -28,22 +28,23 @@ std::string limit_above(std::uint64_t bytes) {
 }
 
 bool would_evict(const Footprint& source, const Capacity& capacity) {
-  const auto& [limit, policy, is_own, used, others] = capacity.maxmemory;
+  const auto& [limit, policy, is_own, used, others, kept] = capacity.maxmemory;
   return policy.order != EvictionPolicy::Order::kNone &&
          (!policy.only_volatile || source.has_deadlines ||
-          (others > 0 && capacity.has_expiring_keys));
+          (others + kept > 0 && capacity.has_expiring_keys));
 }
 
 // What the destination can take before its writes are refused, or keys are evicted.
 std::uint64_t room_under(const Capacity::Maxmemory& maxmemory, bool evicts) {
   const auto limit = maxmemory.limit < kv::Table::kKeyOverhead ? 0 : maxmemory.limit;
   const auto usable = evicts ? limit - limit / 100 * (100 - kFitEvictionPercent) : limit;
-  return usable - std::min(usable, maxmemory.used_by_others);
+  return usable - std::min(usable, maxmemory.used_by_others + maxmemory.used_by_kept_keys);
 }
 
 std::unexpected<Error> maxmemory_refusal(const Footprint& source, const Capacity& capacity) {
   const auto& maxmemory = capacity.maxmemory;
-  const auto bytes = source.total.bytes;
+  const auto kept = maxmemory.used_by_kept_keys;
+  const auto bytes = source.total.bytes + kept;
   auto remedy = fmt::format("KV.KEYSPACE {} {} maxmemory={}", capacity.exists ? "ALTER" : "CREATE",
                             capacity.name, limit_above(bytes));
   auto limit =
@@ -57,13 +58,14 @@ std::unexpected<Error> maxmemory_refusal(const Footprint& source, const Capacity
     limit = fmt::format("other databases use {} of the shared maxmemory of {} bytes",
                         with_commas(maxmemory.used_by_others), with_commas(maxmemory.limit));
   }
-  return fail(ErrorCode::kConfig,
-              "the source does not fit: it needs {} bytes, and {}{}; {} makes room",
-              with_commas(bytes), limit,
-              would_evict(source, capacity)
-                  ? fmt::format(", with eviction from {}% on", kFitEvictionPercent)
-                  : "",
-              remedy);
+  return fail(
+      ErrorCode::kConfig, "the source does not fit: it needs {} bytes{}, and {}{}; {} makes room",
+      with_commas(source.total.bytes),
+      kept == 0 ? "" : fmt::format(" beside the {} of the present keys", with_commas(kept)), limit,
+      would_evict(source, capacity)
+          ? fmt::format(", with eviction from {}% on", kFitEvictionPercent)
+          : "",
+      remedy);
 }
 
 struct NodeShare {
@@ -203,11 +205,7 @@ bool fits_beside_present_keys(const Footprint& source, const Capacity& capacity)
       maxmemory.limit == 0 || maxmemory.used_by_destination == 0 ||
       maxmemory.used_by_destination + source.total.bytes < room_under(maxmemory, true);
   auto occupied = capacity;
-  occupied.keys = 0;
-  occupied.key_memory.reset();
-  for (auto& partition : occupied.placement) {
-    partition.keys = 0;
-  }
+  occupied.keep_present_keys();
   return is_below_maxmemory && fit_key_memory(source, occupied).has_value();
 }
 

@@ -30,7 +30,8 @@ struct FitRules {
   bool may_use_transaction = true;
 };
 
-// None of these counts the destination's present keys, which --replace deletes.
+// Unless the capacity keeps them, neither counts the destination's present keys, which --replace
+// deletes.
 Result<LastWrite> fit_maxmemory(const Footprint& source, const Capacity& capacity,
                                 const FitRules& rules);
 Result<void> fit_key_memory(const Footprint& source, const Capacity& capacity);

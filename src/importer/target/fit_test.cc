@@ -38,6 +38,16 @@ std::string refusal(const Result<T>& result) {
 }
 
 constexpr FitRules kRules{};
+
+TEST(RestoreFit, TheKeysOfALiveDestinationTakeRoom) {
+  constexpr FitRules kLive{.may_exceed = false};
+  auto capacity = limited("noeviction");
+  EXPECT_TRUE(fit_maxmemory(source_of({10}), capacity, kLive));
+  capacity.keep_present_keys();
+  EXPECT_TRUE(fit_maxmemory(source_of({9}), capacity, kLive));
+  EXPECT_THAT(refusal(fit_maxmemory(source_of({10}), capacity, kLive)),
+              HasSubstr("needs 1,000 bytes beside the 9,000 of the present keys"));
+}
 constexpr FitRules kOwnBackup{.original_limit = 10'000};
 
 TEST(RestoreFit, OnlyTheLastWriteMayExceedMaxmemory) {

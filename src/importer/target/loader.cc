@@ -24,11 +24,24 @@ Bytes groups_payload(const std::vector<rdb::Group>& groups) {
   return payload;
 }
 
-}  // namespace
-
+// Whether XCFGSET has changed a default.
 bool has_limits(const rdb::Producers& producers) {
   return producers.max_seconds != rdb::Producers::kDefaultLimit ||
          producers.max_messages != rdb::Producers::kDefaultLimit;
+}
+
+}  // namespace
+
+bool has_idempotency(const rdb::Key& key) {
+  if (key.info.kind != rdb::Kind::kStream) {
+    return false;
+  }
+  const auto producers = rdb::read_producers(key.value, {.accepts_obsolete = true});
+  return producers && (!producers->messages.empty() || has_limits(*producers));
+}
+
+bool holds_released_entries(const rdb::Consumer& consumer) {
+  return consumer.name.empty() && consumer.seen_ms == 0;
 }
 
 Result<void> Loader::load(const Dataset& dataset,
@@ -67,9 +80,12 @@ void Loader::load_library(ByteView code) {
 }
 
 Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
-  const auto kind = key.info.kind;
   if (key.deadline_ms && postponed_ == nullptr && *key.deadline_ms <= target_.now_ms()) {
     ++counts_.expired;
+    return {};
+  }
+  if (live_.existing != nullptr && !live_.overwrites && live_.existing->contains(key)) {
+    keep(key.database, key.name);
     return {};
   }
   if (const auto obstacle = info_.obstacle(key); !obstacle.empty()) {
@@ -84,13 +100,20 @@ Result<void> Loader::load_key(const rdb::Key& key, ByteView tag) {
                         : postponed_ != nullptr
                             ? std::to_string(postponed_->postpone(key.database, *key.deadline_ms))
                             : std::to_string(*key.deadline_ms);
+  return (live_.existing != nullptr ? write_live(key, deadline, tag)
+                                    : write_key(key, deadline, tag))
+      .and_then([this] { return target_.status(); });
+}
+
+Result<void> Loader::write_key(const rdb::Key& key, ByteView deadline, ByteView tag) {
+  const auto kind = key.info.kind;
   auto written = kind == rdb::Kind::kString   ? write_string(key, deadline, tag)
                  : kind == rdb::Kind::kStream ? write_stream(key)
                                               : write_collection(key);
   if (kind != rdb::Kind::kString && !deadline.empty()) {
     send(key, {"PEXPIREAT", key.name, deadline});
   }
-  return written.and_then([this] { return target_.status(); });
+  return written;
 }
 
 void Loader::omit(const rdb::Key& key, const std::string& reason) {
@@ -115,6 +138,16 @@ void Loader::send(const rdb::Key& key, Arguments request) {
   target_.send(request, std::move(on_reply));
 }
 
+void Loader::prepare_set(const rdb::Key& key, ByteView value, ByteView deadline, ByteView tag) {
+  request_.assign({"SET", key.name, value});
+  if (!tag.empty()) {
+    request_.insert(request_.end(), {"TAG", tag});
+  }
+  if (!deadline.empty()) {
+    request_.insert(request_.end(), {"PXAT", deadline});
+  }
+}
+
 Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteView tag) {
   const bool may_be_sparse = !info_.merging.contains(key.database);
   const auto write = [&](const rdb::Item& item) {
@@ -122,13 +155,7 @@ Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline, ByteVi
         (may_be_sparse && kv::is_smaller_in_pieces(item.name, kSparsePageBytes))) {
       return write_long_string(key, item.name, deadline, tag);
     }
-    request_.assign({"SET", key.name, item.name});
-    if (!tag.empty()) {
-      request_.insert(request_.end(), {"TAG", tag});
-    }
-    if (!deadline.empty()) {
-      request_.insert(request_.end(), {"PXAT", deadline});
-    }
+    prepare_set(key, item.name, deadline, tag);
     send(key, request_);
   };
   return rdb::read_value(key.value, options_, {.on_item = write}).transform([](const auto&) {});
@@ -211,7 +238,7 @@ Result<void> Loader::write_stream(const rdb::Key& key) {
 // RESTORE has given the entries that XNACK released to a consumer that the source does not have.
 void Loader::release_pending(const rdb::Key& key, const rdb::Group& group) {
   for (const auto& consumer : group.consumers) {
-    if (consumer.name.empty() && consumer.seen_ms == 0) {
+    if (holds_released_entries(consumer)) {
       for (const auto& pending : consumer.pending) {
         send(key, {"XNACK", key.name, group.name, "FAIL", "IDS", "1", id_text(pending.id)});
       }

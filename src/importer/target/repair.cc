@@ -8,18 +8,6 @@
 #include "importer/target/verifier.h"
 
 namespace kvorum::app::importer {
-namespace {
-
-// The verifier cannot read this state from the target, so such a stream is always rewritten.
-bool has_idempotency(const rdb::Key& key) {
-  if (key.info.kind != rdb::Kind::kStream) {
-    return false;
-  }
-  const auto producers = rdb::read_producers(key.value, {.accepts_obsolete = true});
-  return producers && (!producers->messages.empty() || has_limits(*producers));
-}
-
-}  // namespace
 
 Result<std::uint64_t> repair(const Dataset& dataset, Target& target, const TargetInfo& info,
                              Console& console) {
@@ -28,7 +16,7 @@ Result<std::uint64_t> repair(const Dataset& dataset, Target& target, const Targe
   std::uint64_t surplus = 0;
   const auto note_key = [&](const rdb::Key& key) {
     known.push_back(key_hash(key.database, key.name));
-    if (has_idempotency(key)) {
+    if (has_idempotency(key)) {  // the verifier cannot read this state from the target
       differing.insert(known.back());
     }
     return Result<void>();

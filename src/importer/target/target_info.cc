@@ -166,9 +166,8 @@ std::string unmergeable_part(const rdb::ValueInfo& value) {
   return {};
 }
 
-std::unexpected<Error> not_empty(const std::string& what) {
-  return fail(ErrorCode::kConfig, "the target is not empty: {}; --replace deletes them first",
-              what);
+std::unexpected<Error> not_empty(const std::string& what, ByteView remedy) {
+  return fail(ErrorCode::kConfig, "the target is not empty: {}; {}", what, remedy);
 }
 
 }  // namespace
@@ -280,7 +279,14 @@ Result<TargetInfo> inspect_target(Target& target, const Destinations& destinatio
       });
 }
 
-Result<void> check_empty(Target& target, const Scope& scope) {
+Result<std::uint64_t> read_command_memory(Target& target) {
+  constexpr ByteView kSetting = "command_memory_bytes";
+  return target.call({"CONFIG", "GET", kSetting}).transform([&](const wire::Reply& reply) {
+    return parse_number<std::uint64_t>(field_of(reply, kSetting).text).value_or(0);
+  });
+}
+
+Result<void> check_empty(Target& target, const Scope& scope, ByteView remedy) {
   for (const auto database : scope.databases) {
     target.select(database);
     const auto size = target.count_keys();
@@ -288,14 +294,14 @@ Result<void> check_empty(Target& target, const Scope& scope) {
       return std::unexpected(size.error());
     }
     if (*size > 0) {
-      return not_empty(fmt::format("database {} has {}", database, counted(*size, "key")));
+      return not_empty(fmt::format("database {} has {}", database, counted(*size, "key")), remedy);
     }
   }
   if (!scope.functions || !target.select_for_functions()) {
     return {};
   }
-  return target.call({"FUNCTION", "LIST"}).and_then([](const wire::Reply& libraries) {
-    return libraries.elements.empty() ? Result<void>() : not_empty("it has functions");
+  return target.call({"FUNCTION", "LIST"}).and_then([remedy](const wire::Reply& libraries) {
+    return libraries.elements.empty() ? Result<void>() : not_empty("it has functions", remedy);
   });
 }
 

@@ -64,7 +64,10 @@ Result<void> create_databases(Target& target, TargetInfo& info,
 std::uint64_t count_evictions(Target& target, const TargetInfo& info,
                               const std::set<std::uint64_t>& databases);
 
-Result<void> check_empty(Target& target, const Scope& scope);
+Result<std::uint64_t> read_command_memory(Target& target);
+
+// `remedy` ends the error message.
+Result<void> check_empty(Target& target, const Scope& scope, ByteView remedy);
 // Keeps the keys of other slots.
 Result<void> make_empty(Target& target, const Scope& scope, const Slots& slots = all_slots());
 // Scans the databases, and deletes the keys that match, except change feeds.

@@ -77,11 +77,15 @@ std::pair<ByteView, ByteView> commands_to_read(rdb::Kind kind) {
 
 }  // namespace
 
-Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope) {
+Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope,
+                              const ExistingKeys& skipped) {
   options_ = dataset.read_options(console_, "Verifying");
   std::vector<Bytes> codes;
   const rdb::FileVisitor visitor{
-      .on_key = [this](const rdb::Key& key) { return check_key(key); },
+      .on_key =
+          [&](const rdb::Key& key) {
+            return skipped.contains(key) ? Result<void>() : check_key(key);
+          },
       .on_library = [&codes](ByteView code) { codes.emplace_back(code); }};
   const auto on_omission = [this](const std::string& what, const std::string& reason) {
     report(fmt::format("{}: {}", what, reason));

@@ -8,6 +8,7 @@
 
 #include "importer/source/dataset.h"
 #include "importer/target/batch.h"
+#include "importer/target/existing_keys.h"
 
 namespace kvorum::app::importer {
 
@@ -28,7 +29,8 @@ class Verifier {
         on_difference_(std::move(on_difference)) {}
 
   // The databases of the scope may have no other keys.
-  Result<void> verify(const Dataset& dataset, const Scope& scope);
+  Result<void> verify(const Dataset& dataset, const Scope& scope,
+                      const ExistingKeys& skipped = ExistingKeys());
   std::uint64_t keys() const { return current_; }
   std::uint64_t differences() const { return differences_; }
 

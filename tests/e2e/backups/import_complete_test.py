@@ -432,8 +432,9 @@ class Manual(unittest.TestCase):
         port = free_base_port(1)
         redis = Redis(self, "--appendonly", "yes", "--tls-port", port, "--tls-cert-file",
                       certificate, "--tls-key-file", secret, "--tls-auth-clients", "no")
-        send_all(redis.client, [("SET", "k", "v"), ("ACL", "SETUSER", "user", "on", ">PASSWORD",
-                                                    "+psync", "+replconf", "+info")])
+        send_all(redis.client, [("MSET", "k", "v", "user:1", "ann"),
+                                ("ACL", "SETUSER", "user", "on", ">PASSWORD",
+                                 "+psync", "+replconf", "+info")])
         snapshot = redis.save().read_bytes()
         (folder / "export").mkdir()
         for name, content in (("dump.rdb", snapshot), ("dump.rdb.gz", gzip.compress(snapshot)),
@@ -456,7 +457,7 @@ class Manual(unittest.TestCase):
         lines += re.findall(r"`(kvorum \w+ [^`]+)`", page)
         self.assertGreaterEqual(len(lines), 10)
         for line in lines:
-            if "kvorum import" in line and "--finish" not in line:
+            if "kvorum import" in line and not re.search("--finish|--match", line):
                 cluster.ask(1, "FLUSHALL")
             command = re.sub("|".join(names), lambda found: names[found[0]], line)
             with self.subTest(line), subprocess.Popen(

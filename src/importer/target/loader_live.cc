@@ -1,0 +1,116 @@
+// The part of Loader that writes to a database which clients are using.
+#include <algorithm>
+#include <utility>
+
+#include "client/error_reply.h"
+#include "importer/target/loader.h"
+#include "importer/target/long_string.h"
+#include "importer/target/restore_payload.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+// Writing such a value would delete the key.
+bool has_no_elements_at(const rdb::Key& key, std::int64_t now_ms) {
+  if (!key.info.has_field_ttls) {
+    return key.info.elements == 0 && key.info.kind != rdb::Kind::kStream;
+  }
+  bool has_field = false;
+  const auto note = [&](const rdb::Item& field) {
+    has_field = has_field || field.deadline_ms == 0 || field.deadline_ms > now_ms;
+  };
+  return rdb::read_value(key.value, {.accepts_obsolete = true}, {.on_item = note}) && !has_field;
+}
+
+bool has_state_beyond_restore(const rdb::Key& key) {
+  return has_idempotency(key) ||
+         std::ranges::any_of(key.info.stream.groups, [](const rdb::Group& group) {
+           return std::ranges::any_of(group.consumers, holds_released_entries);
+         });
+}
+
+}  // namespace
+
+Result<void> Loader::write_live(const rdb::Key& key, ByteView deadline, ByteView tag) {
+  if (has_no_elements_at(key, target_.now_ms())) {
+    counts_.expired += key.info.has_field_ttls ? 1 : 0;
+    return {};
+  }
+  if (key.info.kind == rdb::Kind::kString && key.info.longest <= info_.max_value_bytes) {
+    // RESTORE can make a string sparse, but only SET takes memcached flags.
+    bool is_sent = false;
+    const auto set = [&](const rdb::Item& item) {
+      is_sent = !tag.empty() || !kv::is_smaller_in_pieces(item.name, kSparsePageBytes);
+      if (is_sent) {
+        prepare_set(key, item.name, deadline, tag);
+        send_whole(key, live_.overwrites ? "" : "NX");
+      }
+    };
+    if (const auto read = rdb::read_value(key.value, options_, {.on_item = set});
+        !read || is_sent) {
+      return read.transform([](const auto&) {});
+    }
+  }
+  if (!tag.empty()) {
+    return write_listed_pieces(key, deadline, tag, "it is too large for SET");
+  }
+  if (has_state_beyond_restore(key)) {
+    return write_listed_pieces(key, deadline, tag,
+                               "RESTORE would lose the state of XADD IDMP, XCFGSET or XNACK");
+  }
+  return restore_payload(key, live_.command_memory_bytes, options_)
+      .and_then([&](const std::optional<Bytes>& payload) -> Result<void> {
+        if (!payload) {
+          return write_listed_pieces(key, deadline, tag, "it is too large for RESTORE");
+        }
+        request_.assign(
+            {"RESTORE", key.name, deadline.empty() ? ByteView("0") : deadline, *payload, "ABSTTL"});
+        send_whole(key, live_.overwrites ? "REPLACE" : "");
+        return {};
+      });
+}
+
+// Sends `request_`, with the option if there is one.
+void Loader::send_whole(const rdb::Key& key, ByteView option) {
+  if (!option.empty()) {
+    request_.push_back(option);
+  }
+  target_.select(key.database);
+  target_.send(request_,
+               [this, database = key.database, name = Bytes(key.name)](const wire::Reply& reply) {
+                 if (reply.is_nil() || client::has_error_code(reply, ErrorCode::kBusyKey)) {
+                   live_.existing->add(database, name);
+                   keep(database, name);
+                 } else if (reply.is_error()) {
+                   console_.omit(key_text(database, name), reply.text);
+                 } else {
+                   ++counts_.keys;
+                 }
+               });
+}
+
+// It waits for the first reply, because the pieces must not be added to another value.
+Result<void> Loader::write_listed_pieces(const rdb::Key& key, ByteView deadline, ByteView tag,
+                                         ByteView reason) {
+  target_.select(key.database);
+  return target_.call({live_.overwrites ? "DEL" : "EXISTS", key.name})
+      .and_then([&](const wire::Reply& found) -> Result<void> {
+        if (!live_.overwrites && found.integer != 0) {
+          live_.existing->add(key.database, key.name);
+          keep(key.database, key.name);
+          return {};
+        }
+        unfinished_key_ = key_text(key.database, key.name);
+        console_.print(fmt::format("loading in pieces: {}: {}", unfinished_key_, reason));
+        return write_key(key, deadline, tag)
+            .and_then([this] { return target_.drain(); })
+            .transform([this] { unfinished_key_.clear(); });
+      });
+}
+
+void Loader::keep(std::uint64_t database, ByteView name) {
+  ++counts_.kept;
+  console_.print("kept: " + key_text(database, name));
+}
+
+}  // namespace kvorum::app::importer
