@@ -147,6 +147,8 @@ constexpr Source kClusterMetrics[] = {
      "Whether a node is joining or leaving, or data is being rebalanced", MetricType::Gauge},
     {"last_backup_time", "kvorum_last_backup_timestamp_seconds",
      "When the last completed backup was taken, in Unix time; 0: never", MetricType::Gauge},
+    {"history_time", "kvorum_history_timestamp_seconds",
+     "Until when the history has all writes, in Unix time; 0: no follower", MetricType::Gauge},
 };
 
 constexpr Source kHealthMetrics[] = {

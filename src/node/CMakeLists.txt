@@ -1,6 +1,6 @@
 set(request_modules admission+session+auth+leaderless+pubsub+forwarding+cluster_port+advisor)
 set(cold_files
-  control/ "reporting/(audit|sentinel|staleness)/" "features/(backup|policy)/"
+  control/ "reporting/(audit|sentinel|staleness)/" "features/(backup|history|policy)/"
   "features/advisor/(advice|advise_command|module|summary|write_pattern)"
   "base/auth/(acl_command|password_reset|peer_passwords|user_store|users_change)"
   "base/cluster/(bootstrap|faults|forming|identity|registration|[a-z_]*_change)"

@@ -50,8 +50,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
       leaderless_(
           {runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, scripts_.cache}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
+      history_({runtime_, sessions_, disk_, partitions_, cluster_, ordered_.groups}),
       backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
-               leaderless_}),
+               leaderless_, history_}),
       members_({runtime_, handlers_, partitions_, ordered_, cluster_, auth_.peers, leaderless_}),
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
@@ -194,6 +195,7 @@ void Replica::share_disk_state() {
 void Replica::monitor() {
   partitions_.wake_all();
   cluster_.clock.check_skew();
+  history_.update_kept_log();
   cluster_.health.log_changes();
   ordered_.voter_recovery.request_vote();
   ordered_.balancer.tick();
@@ -363,6 +365,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   eviction_.drain();
   pipeline_.advance_woken();
   backup_.drain(out);
+  history_.server().drain(out);
   return forwarding_.drain() || leaderless_.coordinator.needs_drain() || runtime_.has_woken() ||
          blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
          partitions_.ready().any(
@@ -396,6 +399,7 @@ void Replica::refresh_metadata() {
   failover_.on_metadata();
   leaderless_.fencing.refresh();
   transitions_.on_metadata();
+  history_.update_kept_log();
   placement_.tick();
 }
 

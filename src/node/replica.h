@@ -34,6 +34,7 @@
 #include "node/features/cluster_port/cluster_port.h"
 #include "node/features/eviction/module.h"
 #include "node/features/forwarding/module.h"
+#include "node/features/history/module.h"
 #include "node/features/policy/policy_commands.h"
 #include "node/features/pubsub/module.h"
 #include "node/node.h"
@@ -152,6 +153,7 @@ class Replica final : public Node {
   PubSubModule pubsub_;
   LeaderlessModule leaderless_;
   QueryModule query_;
+  HistoryModule history_;
   BackupModule backup_;
   MembersModule members_;
   TransitionsModule transitions_;

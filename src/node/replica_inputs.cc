@@ -254,6 +254,9 @@ void Replica::step(DiskDone done, Now now) {
       partition->ingested(*ingested);
     }
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
+    if (loaded->loaded.to == Pacer::kLog) {
+      return history_.server().on_loaded(std::move(loaded->loaded));
+    }
     transfers_.on_read(loaded->loaded);
     if (auto* partition = partitions_.find(loaded->partition)) {
       partition->step(std::move(*loaded), now);

@@ -80,6 +80,17 @@ void Raft::take_over(const Config& config, Term term, Now now) {
 void Raft::store_commit() { core_->store_commit(); }
 void Raft::drain(Output& out, Now now) { core_->drain(out, now); }
 std::size_t Raft::trim_window(std::size_t max_bytes) { return core_->trim_window(max_bytes); }
+std::optional<Loaded> Raft::read_cached(const LoadRequest& request) const {
+  const auto& log = core_->log();
+  const auto term = log.term_at(request.prev_index);
+  if (!term) {
+    return std::nullopt;
+  }
+  Loaded loaded{request.to, request.prev_index, *term, {}};
+  log.copy(request.prev_index.next(), std::min(request.last_index, log.commit()), request.max_bytes,
+           loaded.entries);
+  return loaded;
+}
 void Raft::set_tracing(bool on) { core_->set_tracing(on); }
 Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->term(); }

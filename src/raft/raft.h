@@ -259,6 +259,9 @@ class Raft {
   // Keeps fewer applied entries in memory than Options::window_bytes allows. Returns the bytes of
   // all entries that remain there.
   std::size_t trim_window(std::size_t max_bytes);
+  // Committed entries from memory. Empty if the first one is not there.
+  std::optional<Loaded> read_cached(const LoadRequest& request) const;
+
   void set_tracing(bool on);
 
   Role role() const;

@@ -66,8 +66,10 @@ Origin decode_origin(ByteView value);
 // What CONFIG SET has changed for the whole cluster (node/base/cluster/settings.h).
 inline constexpr ByteView kSettingsRowKey = "settings";
 
-// In Unix milliseconds, as a decimal number (node/base/cluster/last_backup.h).
 inline constexpr ByteView kScriptCatalogName = "scripts";  // no key; only for PeerOp::kHear
+
+// In Unix milliseconds, as decimal numbers (node/base/cluster/last_backup.h).
 inline constexpr ByteView kLastBackupKey = "last-backup";
+inline constexpr ByteView kHistoryTimeKey = "history-time";
 
 }  // namespace kvorum

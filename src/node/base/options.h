@@ -114,6 +114,9 @@ struct Options {
   std::size_t write_window_bytes = 0;
   std::uint64_t log_keep_bytes = std::uint64_t{64}
                                  << 20;  // applied entries kept on disk for followers that lag
+  // Limits of what all logs keep beyond that for `kvorum backup --follow`.
+  std::size_t history_keep_bytes = std::size_t{1} << 30;
+  Duration history_keep_time = std::chrono::hours(1);
   // Of a leaderless partition's log, before it is cut. Longer ones save little, and all keep one.
   std::size_t journal_bytes = std::size_t{8} << 20;
   std::size_t large_record_bytes = 512;  // with conflict=merge (dynamo/core.h)

@@ -83,7 +83,9 @@ Instant Pacer::ready_at(NodeId receiver) const {
 }
 
 std::size_t Pacer::chunk_bytes(NodeId receiver, std::size_t limit) const {
-  const auto least = receiver == kBackup ? kBackupChunkBytes : kSmallChunkBytes;
+  const auto least = receiver == kBackup ? kBackupChunkBytes
+                     : receiver == kLog  ? kLogChunkBytes
+                                         : kSmallChunkBytes;
   return is_paced(receiver) ? std::min(std::max(credit(receiver), least), limit) : limit;
 }
 

@@ -22,10 +22,12 @@ class Pacer final : public raft::CatchUpPace {
  public:
   static constexpr NodeId kBackup{};  // as a receiver; it has nothing to catch up with
   static constexpr NodeId kRewrite{UINT32_MAX};
+  static constexpr NodeId kLog{UINT32_MAX - 1};  // a follower of the history; it earns credit
   static constexpr std::size_t kSmallChunkBytes = std::size_t{32} << 10;
   static constexpr Duration kPause = 2ms;  // for each kSmallChunkBytes
   // A backup reads on another thread, so larger chunks cost the event loop little.
   static constexpr std::size_t kBackupChunkBytes = 4 * kSmallChunkBytes;
+  static constexpr std::size_t kLogChunkBytes = 32 * kSmallChunkBytes;  // each needs a ReadIndex
   static constexpr std::size_t kCatchUpFactor = 4;
   static constexpr std::int64_t kBusyEvents = 20;   // requests and log writes in one interval
   static constexpr Duration kSampleInterval = 5ms;  // of on_timer_delay()

@@ -157,6 +157,7 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
       (handler == Handler::kKvPolicy && args.size() > 3) ||
       ((handler == Handler::kKvBackup || handler == Handler::kKvAudit) &&
        same_word(args[1], "START")) ||
+      (handler == Handler::kKvBackup && same_word(args[1], "FORGET")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2 &&
        !same_word(args[1], "DESCRIBE") && !same_word(args[1], "LIST"));
   if (!told) {

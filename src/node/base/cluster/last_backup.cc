@@ -12,21 +12,23 @@ namespace kvorum::node {
 namespace {
 
 // No request depends on the time, so this one does not wait for the other nodes to apply it.
-class LastBackupChange final : public MetadataChange {
+class StoredTimeChange final : public MetadataChange {
  public:
-  LastBackupChange(const Deps& deps, CompletedBackup completed)
-      : MetadataChange(deps, kLastBackupKey, {}), completed_(std::move(completed)) {}
+  // Returns the time to store, or none to delete the key.
+  using Source = std::function<Result<std::optional<WallMs>>(ConnId)>;
+
+  StoredTimeChange(const Deps& deps, ByteView key, Source source)
+      : MetadataChange(deps, key, {}), source_(std::move(source)) {}
 
   Result<void> start(Session& session, const Command&) override {
-    const auto time = completed_(session.id);
+    const auto time = source_(session.id);
     if (!time) {
       return std::unexpected(time.error());
     }
-    const auto value = std::to_string(time->value());
-    Command command;
-    command.op = Op::kSet;
-    command.args = {kLastBackupKey, value};
-    deps_.meta.propose(command, session.id);
+    const auto value = std::to_string(time->value_or(WallMs()).value());
+    deps_.meta.propose(*time ? Command{.op = Op::kSet, .args = {key(), value}}
+                             : Command{.op = Op::kDel, .args = {key()}},
+                       session.id);
     return {};
   }
   void on_applied(Session& session) override {
@@ -40,20 +42,32 @@ class LastBackupChange final : public MetadataChange {
   void reply(Session& session) override { deps_.sessions.reply(session).status("OK"); }
 
  private:
-  CompletedBackup completed_;
+  Source source_;
   bool is_stored_ = false;
 };
 
-}  // namespace
-
-std::optional<WallMs> last_backup_time(const kv::Machine& group0) {
-  const auto stored = group0.get(kLastBackupKey);
+std::optional<WallMs> stored_time(const kv::Machine& group0, ByteView key) {
+  const auto stored = group0.get(key);
   const auto time = stored ? parse_number<std::int64_t>(*stored) : std::nullopt;
   return time ? std::optional(WallMs(*time)) : std::nullopt;
 }
 
+}  // namespace
+
+std::optional<WallMs> last_backup_time(const kv::Machine& group0) {
+  return stored_time(group0, kLastBackupKey);
+}
+
+std::optional<WallMs> history_time(const kv::Machine& group0) {
+  return stored_time(group0, kHistoryTimeKey);
+}
+
 RequestPtr make_last_backup_change(const MetadataChange::Deps& deps, CompletedBackup completed) {
-  return std::make_unique<LastBackupChange>(deps, std::move(completed));
+  return std::make_unique<StoredTimeChange>(deps, kLastBackupKey, std::move(completed));
+}
+
+RequestPtr make_history_time_change(const MetadataChange::Deps& deps, std::optional<WallMs> time) {
+  return std::make_unique<StoredTimeChange>(deps, kHistoryTimeKey, [time](ConnId) { return time; });
 }
 
 }  // namespace kvorum::node

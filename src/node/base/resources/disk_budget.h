@@ -11,6 +11,7 @@
 #include "node/base/output.h"
 #include "node/base/reserve.h"
 #include "node/base/resources/disk_queue.h"
+#include "node/base/resources/kept_log.h"
 #include "node/base/resources/memory_plan.h"
 #include "node/base/runtime.h"
 #include "raft/message.h"
@@ -50,6 +51,7 @@ class DiskBudget {
   bool can_spare(std::uint64_t bytes) const { return !known_.low && bytes <= spare_; }
   // Partitions are rewritten one at a time.
   SharedTotal& rewrites() { return rewrites_; }
+  KeptLog& kept_log() { return kept_log_; }
   // Returns false if there is no room. A message without room is dropped as if the network had
   // lost it: its sender retries, and this node keeps voting.
   bool reserve(std::uint64_t bytes);
@@ -69,6 +71,7 @@ class DiskBudget {
   store::Space known_;
   std::uint64_t spare_ = 0;
   SharedTotal rewrites_;
+  KeptLog kept_log_;
   DiskQueue queue_;
   bool is_restricted_ = false;        // low or stalled
   bool has_dropped_entries_ = false;  // since space became low

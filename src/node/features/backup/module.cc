@@ -60,13 +60,13 @@ BackupModule::BackupModule(const Deps& deps)
              deps.runtime.pacer(), deps.runtime.self()) {
   deps.cluster.query_router.add(PeerOp::kBackup, *this);
   deps.handlers.on_request(Handler::kKvBackup, [this](Args args) -> Result<RequestPtr> {
-    if (same_word(args[1], "DONE")) {
+    if (args.size() == 2 && same_word(args[1], "DONE")) {
       return make_last_backup_change(deps_.cluster.changes,
                                      std::bind_front(&BackupModule::take_downloaded, this));
     }
     const bool starts = same_word(args[1], "START");
-    if (!starts && !same_word(args[1], "NEXT")) {
-      return fail(ErrorCode::kSyntax);
+    if (args.size() != 2 || (!starts && !same_word(args[1], "NEXT"))) {
+      return deps_.history.make_request(args);
     }
     deps_.runtime.pacer().discount_request();
     return std::make_unique<PieceRequest>(*this, starts);

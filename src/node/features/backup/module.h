@@ -10,6 +10,7 @@
 #include "node/base/session/handlers.h"
 #include "node/features/backup/backup.h"
 #include "node/features/backup/write_rescue.h"
+#include "node/features/history/module.h"
 #include "node/replication/leaderless/module.h"
 #include "node/replication/ordered/module.h"
 
@@ -27,6 +28,7 @@ class BackupModule {
     ClusterModule& cluster;
     OrderedModule& ordered;
     LeaderlessModule& leaderless;
+    HistoryModule& history;
   };
 
   explicit BackupModule(const Deps& deps);

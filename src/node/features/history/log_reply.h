@@ -6,8 +6,8 @@
 //                           nodes keep later entries, and report the time. The reply is OK
 //   KV.BACKUP FORGET        deletes that time. The reply is OK
 //
-// All may be repeated, and fail with -REFUSED below kLogReadsSince. LOG fails with -NOLEADER or
-// -TIMEOUT if the node cannot reach a majority of group 0.
+// All may be repeated, and fail with -REFUSED below kLogReadsSince. LOG fails with -NOLEADER if
+// the node cannot reach a majority of group 0.
 #pragma once
 
 #include <cstddef>
@@ -26,8 +26,9 @@ namespace kvorum::node {
 
 inline constexpr FeatureVersion kLogReadsSince(22);
 
-// The partitions of a request share this limit equally. A reply can also have one larger entry.
-inline constexpr std::size_t kMaxLogReplyBytes = std::size_t{4} << 20;
+// The partitions of a request share this limit. An entry is never split, so each node that
+// contributes to the reply can exceed its part by one entry.
+inline constexpr std::size_t kMaxLogReplyBytes = std::size_t{2} << 20;
 
 // Identifies a log entry. Copied data directories reuse indexes and terms, but with other stamps.
 struct LogCursor {

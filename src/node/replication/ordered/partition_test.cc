@@ -116,6 +116,20 @@ TEST_F(CheckpointerTest, ATransferKeepsTheLogBehindItsCheckpoint) {
   EXPECT_TRUE(retention.compact(state.machine->applied(), batch));
 }
 
+TEST_F(CheckpointerTest, TheIndexOfTheKeptLogStaysWithinItsShareOfMemory) {
+  options.log_keep_bytes = 0;
+  options.memory_budget = 1;
+  disk.kept_log().since = Instant::min();
+  auto& retention = checkpointer.retention();
+  retention.on_checkpoint();
+  EXPECT_FALSE(retention.compact(state.machine->applied(), batch));
+  for (std::size_t i = 0; i < KeptLog::max_entries(options.memory_budget); ++i) {
+    write();
+  }
+  retention.on_checkpoint();
+  EXPECT_TRUE(retention.compact(state.machine->applied(), batch));
+}
+
 TEST_F(CheckpointerTest, AnInterruptedSnapshotEndsWhenTheLogOvertakesIt) {
   SnapshotReceiver receiver(runtime, state);
   kv::Machine::Record record{};

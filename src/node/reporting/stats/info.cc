@@ -456,6 +456,8 @@ void Info::add_cluster_state(status::Fields& fields) const {
   fields.emplace_back("member_list_version", table.members.version);
   fields.emplace_back("membership_changing", table.members.version != 0 && is_changing(table));
   fields.emplace_back("last_backup_time", last_backup.value_or(WallMs()).value() / 1000);
+  const auto history = history_time(deps_.partitions.group0().machine());
+  fields.emplace_back("history_time", history.value_or(WallMs()).value() / 1000);
 }
 
 void Info::add_health(const Sample&, status::Section& out) const {

@@ -31,6 +31,7 @@
 #include "node/features/blocking/messages.h"
 #include "node/features/eviction/access_tracker.h"
 #include "node/features/eviction/coldness.h"
+#include "node/features/history/log_server.h"
 #include "node/features/pubsub/relay_format.h"
 #include "node/replication/ordered/integrity/integrity_message.h"
 #include "node/replication/ordered/long_replies.h"
@@ -203,7 +204,13 @@ std::vector<Golden> partition_messages() {
 }
 
 std::vector<Golden> backup_messages() {
+  const LogCursor cursor{Index(3), Term(4), WallMs(5)};
+  const LogPiece piece{LogPiece::Status::kOk, "e", cursor,
+                       LogConfirmation{Index(3), WallMs(6), 7, 8}};
   return {
+      {LogQuery{300, {{{PartitionId(2), cursor}, {PartitionId(6), std::nullopt}}}},
+       "88ac020202010304050600"},
+      {LogAnswer{{{PartitionId(2), piece}}}, "01020001650304050103060708"},
       {BackupMessage{BackupMessage::Type::kStream, {}, UINT64_MAX - 5, "body"},
        "6c00100b0104626f6479"},
       {PageRequest{{}, 0x8000000000000001}, "6c0002fdffffffffffffffff010100"},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "model/cluster/meta.h"
 
 namespace kvorum::node {
 namespace {
@@ -23,7 +24,7 @@ Result<void> LogRetention::open(const store::Store& store) {
   };
   log_bytes_ = behind(extent->base);
   if (extent->base < applied) {
-    marks_.push_back({extent->base, extent->base_term, 0});
+    marks_.push_back({extent->base, extent->base_term, 0, runtime_.now().mono});
   }
   if (log_bytes_ > runtime_.options().log_keep_bytes) {
     auto last = extent->base;  // that has so much behind it
@@ -35,7 +36,7 @@ Result<void> LogRetention::open(const store::Store& store) {
     if (!term) {
       return std::unexpected(term.error());
     }
-    marks_.push_back({last, *term, log_bytes_ - behind(last)});
+    marks_.push_back({last, *term, log_bytes_ - behind(last), runtime_.now().mono});
   }
   on_checkpoint();
   return {};
@@ -46,6 +47,27 @@ void LogRetention::trim_log_cache(raft::Raft& raft) {
   const auto excess = log_cache_.total() - std::min(log_cache_.total(), limit);
   const auto keep = log_cache_.bytes() - std::min(log_cache_.bytes(), excess);
   log_cache_.set(raft.trim_window(log_cache_.should_shrink(limit) ? keep : limit));
+}
+
+std::size_t LogRetention::keep_history(std::size_t usual_cut) {
+  const auto since =
+      disk_.is_low() || state_.id == kMetaPartition ? Instant::max() : disk_.kept_log().since;
+  auto cut = usual_cut;
+  while (cut > 0 && marks_[cut].applied_by > since) {
+    --cut;
+  }
+  const auto& options = runtime_.options();
+  for (; cut < usual_cut; ++cut) {
+    kept_bytes_.set(marks_[usual_cut].log_bytes - marks_[cut].log_bytes);
+    kept_entries_.set(marks_[usual_cut].applied - marks_[cut].applied);
+    if (!kept_bytes_.should_shrink(options.history_keep_bytes) &&
+        !kept_entries_.should_shrink(KeptLog::max_entries(options.memory_budget))) {
+      return cut;
+    }
+  }
+  kept_bytes_.set(0);
+  kept_entries_.set(0);
+  return cut;
 }
 
 std::optional<raft::Compacted> LogRetention::compact(Index durable, store::Batch& batch) {
@@ -62,6 +84,7 @@ std::optional<raft::Compacted> LogRetention::compact(Index durable, store::Batch
       snapshot_lag_ = has_transfer ? snapshot_lag_ : behind;
     }
   }
+  cut = keep_history(cut);
   if (cut == 0) {
     return std::nullopt;
   }
