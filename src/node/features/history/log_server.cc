@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -119,7 +120,7 @@ std::optional<LogPiece> LogServer::advance(Job& job, Read& read, Output& out) {
 
 // Returns a piece if the log need not be read, and otherwise moves on to the next step.
 std::optional<LogPiece> LogServer::confirm(const Job& job, Read& read, Partition& partition) {
-  if (partition.read_index().confirmed() < read.round) {
+  if (partition.read_index().confirmed() < read.round && !KVORUM_MUTANT(kLogWithoutReadIndex)) {
     return runtime_.now().mono < job.deadline
                ? std::nullopt
                : std::optional(failed_piece(LogPiece::Status::kUnavailable));
@@ -142,7 +143,8 @@ std::optional<LogPiece> LogServer::confirm(const Job& job, Read& read, Partition
 std::optional<LogPiece> LogServer::copy(const Job& job, const Read& read,
                                         const Partition& partition, Output& out) {
   LogPiece piece{LogPiece::Status::kOk, {}, read.after.value_or(LogCursor()), std::nullopt};
-  const auto end = read.confirmation.index;
+  const auto end =
+      KVORUM_MUTANT(kServeUnapplied) ? partition.raft().last_index() : read.confirmation.index;
   if (piece.last.index < end && (job.bytes == 0 || job.bytes < job.max_bytes)) {
     const auto share = (job.max_bytes - job.bytes) / job.reads.size();
     const auto loaded = load(partition, {Pacer::kLog, piece.last.index, end, share}, out);
@@ -168,6 +170,9 @@ std::optional<LogPiece> LogServer::copy(const Job& job, const Read& read,
   }
   if (piece.last.index == end) {
     piece.confirmation = read.confirmation;
+    if (KVORUM_MUTANT(kLateLogDigest)) {
+      piece.confirmation->digest = partition.machine().digest();
+    }
   }
   return piece;
 }

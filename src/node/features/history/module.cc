@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "base/ascii.h"
+#include "base/mutant.h"
 #include "base/parse.h"
 #include "node/base/cluster/last_backup.h"
 
@@ -57,7 +58,7 @@ Result<RequestPtr> HistoryModule::make_request(Args args) {
 void HistoryModule::update_kept_log() {
   auto& since = deps_.disk.kept_log().since;
   const auto confirmed = history_time(deps_.partitions.machine());
-  if (!confirmed) {
+  if (!confirmed || KVORUM_MUTANT(kKeepNoHistory)) {
     since = Instant::max();
     return;
   }
