@@ -2,28 +2,15 @@
 
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/codec.h"
 #include "model/command.h"
+#include "node/features/backup/frames.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr ByteView kSignature = "kvorum backup\n";
 constexpr std::uint16_t kBackupFormat = 1;
-// The type, the payload's length, and a checksum of both, so that a damaged length is not believed.
-constexpr std::size_t kFrameHeadBytes = 1 + 2 * sizeof(std::uint32_t);
-
-std::uint32_t head_checksum(ByteView frame) {
-  return static_cast<std::uint32_t>(checksum(frame.substr(0, 1 + sizeof(std::uint32_t))));
-}
-
-std::uint64_t chained_checksum(std::uint64_t previous, ByteView frame) {
-  Bytes both;
-  put_fixed(both, previous);
-  put_fixed(both, checksum(frame));
-  return checksum(both);
-}
 
 struct PayloadWriter {
   void operator()(const BackupHeader& header) const {
@@ -117,15 +104,9 @@ void BackupEncoder::add(const BackupFrame& frame, Bytes& out) {
     out += kSignature;
     put_fixed(out, kBackupFormat);
   }
-  const auto start = out.size();
-  out.resize(start + kFrameHeadBytes);
+  const auto start = begin_frame(out);
   std::visit(PayloadWriter{out}, frame);
-  Bytes head(1, static_cast<char>(frame.index()));
-  put_fixed(head, static_cast<std::uint32_t>(out.size() - start - kFrameHeadBytes));
-  put_fixed(head, head_checksum(head));
-  out.replace(start, kFrameHeadBytes, head);
-  checksum_ = chained_checksum(checksum_, ByteView(out).substr(start));
-  put_fixed(out, checksum_);
+  end_frame(static_cast<std::uint8_t>(frame.index()), start, checksum_, out);
 }
 
 void BackupDecoder::feed(ByteView bytes) {
@@ -160,26 +141,23 @@ Result<std::optional<BackupFrame>> BackupDecoder::next() {
   if (ended_ && !rest.empty()) {
     return fail(ErrorCode::kCorrupt, "other data follows the end of the backup");
   }
-  Reader reader(rest);
-  const auto type = reader.fixed<std::uint8_t>();
-  const auto length = reader.fixed<std::uint32_t>();
-  const auto head_sum = reader.fixed<std::uint32_t>();
-  bool damaged = reader.ok() && head_sum != head_checksum(rest);
-  const auto payload = reader.take(length);
-  const auto sum = reader.fixed<std::uint64_t>();
-  if (!damaged && !reader.ok()) {
+  if (rest.size() < FrameHead::kBytes) {
     return std::nullopt;
   }
-  const auto frame = rest.substr(0, kFrameHeadBytes + length);
-  damaged = damaged || sum != chained_checksum(checksum_, frame) || (type == 0) != (frames_ == 0);
-  if (damaged) {
+  const auto head = FrameHead::read(rest);
+  if (head && rest.size() < head->frame_bytes()) {
+    return std::nullopt;
+  }
+  const auto payload = head && (head->type == 0) == (frames_ == 0)
+                           ? open_frame(rest.substr(0, head->frame_bytes()), checksum_)
+                           : std::nullopt;
+  if (!payload) {
     return fail(ErrorCode::kCorrupt, "the backup is damaged in the frame at byte {}",
                 dropped_ + at_);
   }
-  checksum_ = sum;
-  at_ += frame.size() + sizeof sum;
+  at_ += head->frame_bytes();
   ++frames_;
-  return read_frame(type, payload).transform([this](BackupFrame read) {
+  return read_frame(head->type, *payload).transform([this](BackupFrame read) {
     ended_ = std::holds_alternative<BackupEnd>(read);
     return std::optional(std::move(read));
   });
