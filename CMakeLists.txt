@@ -23,7 +23,7 @@ enable_testing()
 
 # One folder, one target; the order is the order of the floors (docs/internals/architecture.md).
 foreach(folder base model text health quorum raft dynamo wire front store script rdb kv access
-        commands node net client trace sim check lab load_generator psync importer app)
+        commands node net client trace sim check lab load_generator psync importer history app)
   add_subdirectory(src/${folder})
 endforeach()
 add_subdirectory(tests/twin)  # the sanitizers and the fuzzers run it too
