@@ -21,7 +21,7 @@ configure_file(demo/demo_scenarios.h.in generated/app/demo/demo_scenarios.h @ONL
 kvorum_library(app
   EXCLUDE main.cc ${instruments} ${partial}
   DEPS base model text access wire front rdb dynamo kv commands node store net client trace psync
-       health
+       health history
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit stdc++exp
   TEST_LIBS kvorum_instruments)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
