@@ -8,12 +8,13 @@
 #include <cstring>
 
 namespace kvorum::app::importer {
-namespace {
 
 std::string temp_directory() {
   const char* const named = std::getenv("TMPDIR");
   return named != nullptr && *named != '\0' ? named : "/var/tmp";  // /tmp is often in memory
 }
+
+namespace {
 
 std::unexpected<Error> temp_file_error() {
   const std::string reason = std::strerror(errno);

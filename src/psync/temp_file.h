@@ -2,12 +2,15 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/error.h"
 
 namespace kvorum::app::importer {
+
+std::string temp_directory();
 
 class TempFile {
  public:

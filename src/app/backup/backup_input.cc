@@ -20,6 +20,8 @@ constexpr std::size_t kBackupReadBytes = std::size_t{1} << 20;
 
 volatile std::sig_atomic_t backup_interrupted = 0;
 
+}  // namespace
+
 // Without SA_RESTART, so that a read or write on a pipe returns.
 void catch_interruptions() {
   std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead
@@ -33,7 +35,9 @@ void catch_interruptions() {
   }
 }
 
-}  // namespace
+Result<void> check_interruption() {
+  return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : Result<void>();
+}
 
 Result<void> BackupInput::read(const Source& source, const Consumer& consumer) {
   catch_interruptions();
@@ -46,7 +50,7 @@ Result<void> BackupInput::read(const Source& source, const Consumer& consumer) {
     draw_progress();
   }
   progress_.clear();
-  return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : result;
+  return check_interruption().and_then([&] { return result; });
 }
 
 Result<void> BackupInput::add(ByteView bytes, const Consumer& consumer) {
@@ -82,7 +86,7 @@ Result<void> BackupInput::report_division(std::uint64_t copied, std::uint64_t to
     progress_.draw(fmt::format("{}  distributing large values, {}", progress_bar(copied, total),
                                size_text(copied)));
   }
-  return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : Result<void>();
+  return check_interruption();
 }
 
 void BackupInput::draw_progress() {

@@ -20,6 +20,8 @@ class BackupInput {
   // Returns once the whole backup has passed its checksums. SIGINT and SIGTERM end it with an
   // error.
   Result<void> read(const Source& source, const Consumer& consumer);
+  // Instead of read(), for a caller that makes the bytes itself. It shows no progress.
+  Result<void> add(ByteView bytes, const Consumer& consumer);
   // Shows the progress of a consumer that divides a partition, in bytes. Fails after those signals.
   Result<void> report_division(std::uint64_t copied, std::uint64_t total);
 
@@ -30,7 +32,6 @@ class BackupInput {
   void print_warnings() const;
 
  private:
-  Result<void> add(ByteView bytes, const Consumer& consumer);
   void note(const node::BackupFrame& frame);
   void draw_progress();
 
@@ -42,6 +43,10 @@ class BackupInput {
   bool is_complete_ = true;
   StatusLine progress_;
 };
+
+// From now on, SIGINT, SIGTERM and SIGHUP only make check_interruption() fail.
+void catch_interruptions();
+Result<void> check_interruption();
 
 // "-" is standard input.
 Result<BackupInput::Source> open_backup_file(const std::string& path);
