@@ -2,10 +2,14 @@
 """Makes the sample of a release with that release's program.
 
 usage: KVORUM_BIN=PROGRAM make.py RELEASE
+       KVORUM_BIN=PROGRAM make.py history
 
 RELEASE.tar.xz gets the directories of three nodes that were killed, and from 0.3.0 on a backup.
 Some data is in checkpoints, the rest is only in the logs, and one log has an uncommitted tail.
 RELEASE.json gets what the program itself reads from them. A sample never changes once it is made.
+
+history/VERSION.tar.xz gets the directory of a follower, and is named after the cluster version.
+history/VERSION.json gets its usable periods, and what the cluster contained at some times.
 """
 
 import json
@@ -21,6 +25,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
 from harness import Cluster, run, wait_for  # noqa: E402
+from history_harness import Follower, moment, ordered_cluster  # noqa: E402
 from released_harness import DEADLINE_MS, FOLDER, TAIL_WRITES, Sample, contents  # noqa: E402
 from replay_cases import CASES, run_case, send  # noqa: E402
 
@@ -126,8 +131,7 @@ def log_outcomes(cluster, connection):
         send(connection, command)
 
 
-def fill(cluster, release, rows):
-    """Returns when the last checkpoints were written."""
+def create_keyspaces(cluster, release, rows):
     if has(release, "0.2.0"):
         wait_for(lambda: cluster.ask(1, "HSET", "version", "has", "risen"), "the cluster version")
     for _, name, options, _ in [*rows, (None, "tail", "ordered", None)]:
@@ -137,6 +141,11 @@ def fill(cluster, release, rows):
         with cluster.connect(1) as connection:
             for command in ("SELECT fed", "KV.FEED CREATE feed"):
                 connection.ask(*command.split())
+
+
+def fill(cluster, release, rows):
+    """Returns when the last checkpoints were written."""
+    create_keyspaces(cluster, release, rows)
     write_data(cluster, rows, "old:")
     cluster.stop()
     stopped = time.monotonic()
@@ -175,5 +184,56 @@ def main(release):
     (FOLDER / f"{release}.json").write_text(json.dumps(found, indent=1) + "\n")
 
 
+def record_history(cluster, follower):
+    """Returns the times, each with the contents. They lie on both sides of a hole and of a base."""
+    rows = [row for row in DATA if row[1] != "fast" and "leaderless" not in (row[2] or "")]
+    keyspaces = sorted({row[1] for row in rows})
+    reads = [read[1:] for read in READS if read[1] in keyspaces]
+    times = []
+
+    def note_contents():
+        times.append([round(moment(), 3), contents(cluster, 1, None, keyspaces, reads)])
+        follower.catch_up()
+    create_keyspaces(cluster, DATA[-1][0], rows)
+    write_data(cluster, rows, "old:")
+    follower.start()
+    follower.catch_up()
+    write_data(cluster, rows, "new:")
+    with cluster.connect(1) as connection:
+        log_outcomes(cluster, connection)
+    cluster.ask(1, "SET", "series", "y" * 5_000_000)
+    note_contents()
+    follower.stop()
+    cluster.ask(1, "FLUSHDB")
+    cluster.ask(1, "KV.KEYSPACE", "DROP", "tail")  # unseen, which leaves a hole
+    follower.start()
+    follower.catch_up()
+    note_contents()
+    cluster.ask(1, "KV.KEYSPACE", "CREATE", "later", "ordered")
+    follower.wait(lambda: len(follower.rows("base")) == 2, "the second base")
+    write_data(cluster, rows[:1], "last:")
+    note_contents()
+    follower.stop()
+    return times
+
+
+def make_history():
+    cluster = ordered_cluster(3, "--databases", 3)
+    follower = Follower(cluster)
+    try:
+        path = FOLDER / "history" / cluster.status(1)["cluster-version"]
+        found = {"times": record_history(cluster, follower), "periods": follower.periods()}
+        path.parent.mkdir(exist_ok=True)
+        with tarfile.open(path.with_suffix(".tar.xz"), "w:xz") as archive:
+            archive.add(follower.path, "history", filter=is_stored)
+    finally:
+        follower.kill()
+        cluster.destroy()
+    path.with_suffix(".json").write_text(json.dumps(found, indent=1) + "\n")
+
+
 if __name__ == "__main__":
-    main(sys.argv[1])
+    if sys.argv[1] == "history":
+        make_history()
+    else:
+        main(sys.argv[1])
