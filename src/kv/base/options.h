@@ -13,6 +13,10 @@
 #include "kv/base/job_shape.h"
 #include "model/command.h"
 
+namespace kvorum {
+class SplitCounter;
+}  // namespace kvorum
+
 namespace kvorum::kv {
 
 inline constexpr std::size_t kDefaultChunkBytes = 1024;
@@ -67,6 +71,7 @@ struct Options {
   const Subscribers* subscribers = nullptr;
   const NodeHost* node = nullptr;
   ScriptReadObserver* script_reads = nullptr;
+  SplitCounter* split_counter = nullptr;
   Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
   // For a partition of this logical size. Only an evaluation consults it.
   std::function<LimitState(PartitionId, std::uint64_t bytes)> limit_state = {};

@@ -40,6 +40,7 @@ enum class PeerOp : std::uint8_t {
   kColdness = 127,       // node/features/eviction/coldness.h
   kWritePermit = 130,    // node/features/admission/write_permits.h
   kWorkers = 133,        // node/features/admission/worker_list.h
+  kSplit = 134,          // node/control/split/report.h
 };
 
 // A message that is only its opcode.

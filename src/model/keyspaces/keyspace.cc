@@ -169,6 +169,9 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (keyspace.transition) {
     out += fmt::format("+transition {}\n", encode_transition(*keyspace.transition));
   }
+  if (keyspace.split) {
+    out += fmt::format("+split {}\n", encode(*keyspace.split));
+  }
 }
 
 bool decode_policy(ByteView line, Keyspace& keyspace) {
@@ -198,6 +201,10 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   }
   if (kind == "+maxmemory") {
     return decode_limit(line, keyspace);
+  }
+  if (kind == "+split") {
+    keyspace.split = decode_split(line, keyspace);
+    return keyspace.split.has_value();
   }
   if (kind == "+transition") {
     keyspace.transition = decode_transition(line);
@@ -249,9 +256,7 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
   }
   if (name == "scope" && !keyspace.leaderless()) {
     reason = "use keyspace, transaction or partition";
-    keyspace.atomic_transactions = value == "transaction";
-    keyspace.partition_scope = keyspace.atomic_transactions || value == "partition";
-    return keyspace.partition_scope || value == "keyspace";
+    return set_scope(keyspace, value);
   }
   if (!keyspace.leaderless()) {
     reason = name == "replicas" ? "create it first, and then use KV.KEYSPACE ALTER" : "";
@@ -391,6 +396,12 @@ Keyspace main_keyspace() {
 
 std::string durability_word(const Keyspace& keyspace) {
   return keyspace.flush_ms == 0 ? "fsync" : fmt::format("interval:{}ms", keyspace.flush_ms);
+}
+
+bool KeyspaceTable::is_reserved(PartitionId id) const {
+  return std::ranges::any_of(keyspaces, [id](const Keyspace& keyspace) {
+    return keyspace.split && keyspace.split->reserves(id);
+  });
 }
 
 Keyspace& KeyspaceTable::add(Keyspace keyspace) {

@@ -20,6 +20,7 @@
 #include "model/keyspaces/keyspace_use.h"
 #include "model/keyspaces/placement.h"
 #include "model/keyspaces/policy.h"
+#include "model/keyspaces/split.h"
 
 namespace kvorum {
 
@@ -63,6 +64,7 @@ struct Keyspace {
   std::optional<std::uint64_t> maxmemory;
   EvictionPolicy eviction;
   bool importing = false;  // an unfinished import has closed it to other clients
+  std::optional<Split> split;
   // The rest: leaderless ones alone.
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
@@ -118,6 +120,12 @@ inline const char* scope_name(const Keyspace& keyspace) {
          : keyspace.partition_scope   ? "partition"
                                       : "keyspace";
 }
+// False for an unknown name.
+inline bool set_scope(Keyspace& keyspace, ByteView name) {
+  keyspace.atomic_transactions = name == "transaction";
+  keyspace.partition_scope = keyspace.atomic_transactions || name == "partition";
+  return name == scope_name(keyspace);
+}
 inline const char* conditions_word(const Keyspace& keyspace) {
   return keyspace.local_conditions ? "local" : "refused";
 }
@@ -132,6 +140,8 @@ struct KeyspaceTable {
 
   const Keyspace* find(KeyspaceId id) const;
   const Keyspace* find(ByteView name_or_number) const;
+  // Whether the id is that of a child in a running split.
+  bool is_reserved(PartitionId id) const;
   // Gives it its partitions. Unless it has an unused number, it gets the one in its name if that is
   // free, or else the next one.
   Keyspace& add(Keyspace keyspace);

@@ -47,6 +47,13 @@ inline PartitionRange partitions_of(const Keyspace& keyspace) {
   return {keyspace.first_partition, keyspace.partitions};
 }
 
+// The partitions into which the keyspace's running split divides that one.
+inline PartitionRange children_of(const Keyspace& keyspace, PartitionId parent) {
+  const auto count = keyspace.split->partitions / keyspace.partitions;
+  const auto offset = static_cast<std::uint32_t>(keyspace.ordinal(parent)) * count;
+  return {PartitionId(keyspace.split->first_child.value() + offset), count};
+}
+
 // kSlotCount for the id after the keyspace's last partition.
 inline std::uint32_t first_slot(const Keyspace& keyspace, PartitionId id) {
   const std::uint64_t ordinal = id.value() - keyspace.first_partition.value();

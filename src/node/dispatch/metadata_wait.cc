@@ -31,7 +31,8 @@ RequestPtr MetadataWait::for_token(const Session& session, Args args, Instant ar
   const auto token = parse_token(args.back());
   const bool is_unknown = token && token->index &&
                           token->cluster == cluster_.membership.token_id() &&
-                          token->partition >= cluster_.metadata.keyspaces().next_partition;
+                          (token->partition >= cluster_.metadata.keyspaces().next_partition ||
+                           cluster_.metadata.is_reserved(token->partition));
   return is_unknown && !KVORUM_MUTANT(kEarlyToken) ? until_current(session, args, arrived)
                                                    : nullptr;
 }

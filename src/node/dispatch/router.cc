@@ -186,6 +186,9 @@ Result<RequestPtr> Router::route(const Session& session, Command& command,
 
 Result<RequestPtr> Router::make(const Session& session, const Keyspace& keyspace,
                                 const Command& command, Terms& terms, const Route& route) const {
+  if (keyspace.split) [[unlikely]] {
+    count_for_split(session, keyspace, command);
+  }
   if (route.destination == Destination::kCrossSlot) {
     return cross_slot(session.door != Door::kCluster && route.extent == Extent::kDivisible,
                       is_transaction(command.op));
@@ -231,7 +234,7 @@ bool Router::choose_for_any_keys(const Session& session, const Command& command,
                                  Terms& terms) const {
   const auto* keyspace = has_plain_route(command) ? deps_.keyspaces.of(session) : nullptr;
   if (keyspace == nullptr || keyspace->leaderless() || keyspace->partitions > 1 ||
-      !keyspace->prefixes.empty() || is_closed_by_import(session, *keyspace)) {
+      !keyspace->prefixes.empty() || keyspace->split || is_closed_by_import(session, *keyspace)) {
     return false;
   }
   terms.partition = keyspace->first_partition;

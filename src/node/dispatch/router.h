@@ -8,6 +8,7 @@
 #include "commands/prefixes.h"
 #include "model/command.h"
 #include "model/keyspaces/keyspace.h"
+#include "model/keyspaces/split_counter.h"
 #include "node/base/cluster/keyspaces.h"
 #include "node/base/session/request.h"
 #include "node/base/session/session.h"
@@ -47,6 +48,7 @@ class Router {
   };
 
   explicit Router(const Deps& deps) : deps_(deps) {}
+  void set_split_counter(SplitCounter& counter) { split_counter_ = &counter; }
 
   Result<RequestPtr> route(const Session& session, Command& command, const Wrappers& around) const;
   // A shortcut for a command without prefixes whose first argument decides its partition and
@@ -85,6 +87,9 @@ class Router {
                       PartitionId id) const;
   Result<void> choose(const Session& session, const Keyspace& keyspace, Command& command,
                       Route& route) const;
+  // For a keyspace with a plan to split it.
+  void count_for_split(const Session& session, const Keyspace& keyspace,
+                       const Command& command) const;
   // KV.DUMP and KV.DIGEST ask no other node at the weakest levels, if this one has any partition.
   // Nor does another node's data stand in for a damaged replica.
   Result<void> keep_inspection_local(const Keyspace& keyspace, const Wrappers& around,
@@ -117,6 +122,7 @@ class Router {
                                       std::unique_ptr<KeyLevels> mixed) const;
 
   Deps deps_;
+  SplitCounter* split_counter_ = nullptr;
 };
 
 }  // namespace kvorum::node

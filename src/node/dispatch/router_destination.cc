@@ -3,12 +3,47 @@
 #include <utility>
 #include <vector>
 
+#include "kv/commands/opcodes.h"
 #include "model/keyspaces/partitions.h"
 #include "model/transaction.h"
 #include "node/dispatch/router.h"
 #include "node/features/blocking/commands.h"
 
 namespace kvorum::node {
+namespace {
+
+// Of a command with keys in several partitions.
+Extent extent_across(const Keyspace& keyspace, const Command& command) {
+  return command.op == Op::kWatch          ? Extent::kWatched
+         : is_divisible(keyspace, command) ? Extent::kDivisible
+                                           : Extent::kIndivisible;
+}
+
+Crossing crossing_in(const Keyspace& layout, const Session& session, const Command& command) {
+  if (kv::any_command(command, [&](const Command& part) { return sorts_across(layout, part); })) {
+    return Crossing::kRefused;
+  }
+  if (!spread_of(layout, command).value_or(KeySpread()).crosses) {
+    return command.op == Op::kFlush && layout.partitions > 1 ? Crossing::kDivided : Crossing::kNone;
+  }
+  const auto destination = choose_destination({.extent = extent_across(layout, command),
+                                               .has_partition_scope = layout.partition_scope,
+                                               .on_cluster_port = session.door == Door::kCluster});
+  return destination == Destination::kCrossSlot ? Crossing::kRefused
+         : destination == Destination::kDivided ? Crossing::kDivided
+                                                : Crossing::kNone;
+}
+
+}  // namespace
+
+void Router::count_for_split(const Session& session, const Keyspace& keyspace,
+                             const Command& command) const {
+  const auto* const after = split_counter_->planned_layout(keyspace.first_partition);
+  const auto crossing = after != nullptr ? crossing_in(*after, session, command) : Crossing::kNone;
+  if (crossing != Crossing::kNone && crossing > crossing_in(keyspace, session, command)) {
+    split_counter_->count(keyspace.first_partition, crossing, command);
+  }
+}
 
 bool Router::has_replica(const Keyspace& keyspace, PartitionId id) const {
   return !keyspace.is_placed() || takes_requests(deps_.ordered_writes.partitions.find(id));
@@ -52,9 +87,7 @@ Result<void> Router::choose(const Session& session, const Keyspace& keyspace, Co
   auto facts = facts_of(session, keyspace, command, route.partition);
   facts.has_keys = spread->slot && command.op != Op::kScan;
   if (spread->crosses) {
-    facts.extent = command.op == Op::kWatch          ? Extent::kWatched
-                   : is_divisible(keyspace, command) ? Extent::kDivisible
-                                                     : Extent::kIndivisible;
+    facts.extent = extent_across(keyspace, command);
   } else if (command.op == Op::kWatch && (facts.is_placed || facts.has_partition_scope)) {
     route.only = {route.partition};
   } else if (!facts.has_keys || command.op == Op::kSearch) {

@@ -103,6 +103,7 @@ void Runner::begin(Version version) {
 Effects Runner::evaluate(const Command& command, const Command& outermost, Version version) {
   begin(version);
   may_redirect_ = command.has(kMayRedirect);
+  split_check_.begin(command);
   const auto digest_before = table_->digest_without_feed();
   const bool tracks = command.op == Op::kExecWatched;
   if (tracks) {
@@ -141,6 +142,7 @@ Effects Runner::evaluate(const Command& command, const Command& outermost, Versi
 void Runner::read(const Command& command, LongRead& result) {
   begin(Version());
   may_redirect_ = command.has(kMayRedirect);
+  split_check_.begin(command);
   if (holds_script(command) || uses_catalog(command)) {
     run(command, reply_);
   } else {

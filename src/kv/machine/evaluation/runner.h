@@ -9,6 +9,7 @@
 
 #include "kv/machine/evaluation/effects.h"
 #include "kv/machine/evaluation/growth_meter.h"
+#include "kv/machine/evaluation/split_check.h"
 #include "kv/machine/evaluation/supervisor.h"
 #include "kv/machine/state.h"
 
@@ -88,6 +89,7 @@ class Runner {
   std::size_t memory_before_ = 0;
   std::optional<GrowthMeter> growth_;  // only at a limit
   Undo* script_undo_ = nullptr;        // its own, if it is a script that is being evaluated
+  SplitCheck split_check_;
   Bytes reply_;
   Bytes effects_;
   Bytes script_effects_;  // those on script state, which stay if the command fails

@@ -211,6 +211,7 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
     sorted_keys_.assign_range(args.first(keys));
     std::ranges::sort(sorted_keys_);
   }
+  runner_.split_check_.begin_script(options.split_counter, scripts_.partition, command_);
   auto& growth = runner_.growth_;
   growth ? growth->set_in_script(true) : void();
   runner_.supervisor_.set_script(&command_);
@@ -351,6 +352,8 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
     }
     if (auto prepared = prepare(*command); !prepared) {
       command = std::unexpected(std::move(prepared.error()));
+    } else {
+      runner_.split_check_.on_call(*command);
     }
   }
   if (!command) {

@@ -20,8 +20,18 @@ namespace {
 
 constexpr FeatureVersion kTransactionScopeSince(22);
 
+void reply_fields(const Keyspaces::Fields& fields, ReplyWriter& reply) {
+  for (const auto& [name, value] : fields) {
+    reply.bulk(name);
+    const auto* const text = std::get_if<Bytes>(&value);
+    text != nullptr ? reply.bulk(*text)
+                    : reply.integer(static_cast<std::int64_t>(std::get<std::uint64_t>(value)));
+  }
+}
+
 void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
-                    const Keyspaces::UsageLookup& usage_of, ReplyWriter& reply) {
+                    const Keyspaces::UsageLookup& usage_of, const Keyspaces::Fields& split,
+                    ReplyWriter& reply) {
   const auto number = [&](ByteView name, std::int64_t value) {
     reply.bulk(name);
     reply.integer(value);
@@ -35,7 +45,7 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
             (keyspace.local_conditions ? 1 : 0) + (keyspace.is_placed() ? 1 : 0) +
             (keyspace.partition_scope ? 1 : 0) + (keyspace.leader_zones.empty() ? 0 : 2) +
             (keyspace.follower_leases ? 1 : 0) + (keyspace.maxmemory ? 4 : 0) +
-            (keyspace.importing ? 1 : 0));
+            (keyspace.importing ? 1 : 0) + split.size());
   text("name", keyspace.name);
   number("id", keyspace.id.value());
   text("core", keyspace.leaderless() ? "leaderless" : "ordered");
@@ -80,6 +90,7 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   if (keyspace.transition) {
     text("transition", "yes");
   }
+  reply_fields(split, reply);
 }
 
 }  // namespace
@@ -200,6 +211,9 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
     const auto places = [](ByteView option) { return option.starts_with("replicas="); };
     return place_ && std::ranges::any_of(args.subspan(3), places) ? place_(args) : alter_(args);
   }
+  if (word == "SPLIT" && split_) {
+    return split_(args);
+  }
   if (word == "IMPORT" && args.size() == 4) {
     return make_import_mark(args[2], args[3]);
   }
@@ -233,7 +247,7 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   const bool is_verbose = args.size() == 3 && same_word(args[2], "VERBOSE");
   const auto describe_one = [&](const Keyspace& keyspace) {
     reply_keyspace(keyspace, count_leaders_away(keyspace, membership_.list(), leader_of_),
-                   usage_of_, reply);
+                   usage_of_, keyspace.split ? describe_split_(keyspace) : Fields(), reply);
   };
   if (word == "LIST" && (args.size() == 2 || is_verbose)) {
     reply.array(metadata_.keyspaces().keyspaces.size());

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include "commands/arguments.h"
 #include "model/keyspaces/keyspace.h"
@@ -41,6 +43,13 @@ class Keyspaces {
   void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
   // For ALTER with replicas=.
   void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
+  // For SPLIT, and what DESCRIBE shows of a keyspace with a plan.
+  using Fields = std::vector<std::pair<ByteView, std::variant<std::uint64_t, Bytes>>>;
+  using SplitLookup = std::function<Fields(const Keyspace&)>;
+  void on_split(Handlers::Factory factory, SplitLookup lookup) {
+    split_ = std::move(factory);
+    describe_split_ = std::move(lookup);
+  }
   void set_leader_lookup(LeaderLookup lookup) { leader_of_ = std::move(lookup); }
   struct Usage {
     std::uint64_t bytes = 0;  // that maxmemory counts
@@ -81,6 +90,8 @@ class Keyspaces {
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
   Handlers::Factory place_;
+  Handlers::Factory split_;
+  SplitLookup describe_split_ = [](const Keyspace&) { return Fields(); };
   LeaderLookup leader_of_ = [](PartitionId) { return NodeId(); };
   UsageLookup usage_of_ = [](const Keyspace&) { return Usage(); };
   CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };

@@ -79,7 +79,8 @@ const Keyspace* Metadata::keyspace_of(PartitionId id) const {
 }
 
 bool Metadata::is_dropped(PartitionId id) const {
-  return id != kMetaPartition && id < keyspaces_.next_partition && keyspace_of(id) == nullptr;
+  return id != kMetaPartition && id < keyspaces_.next_partition && keyspace_of(id) == nullptr &&
+         !is_reserved(id);
 }
 
 bool Metadata::is_leaderless(PartitionId id) const {

@@ -53,8 +53,10 @@ class Metadata {
   bool has_stored_flushes() const { return has_stored_flushes_; }
   void set_stored_flushes(bool are_stored) { has_stored_flushes_ = are_stored; }
   // Partition numbers are never used again, so one that the table has given away and that no
-  // keyspace has is gone for good.
+  // keyspace has or reserves is gone for good.
   bool is_dropped(PartitionId id) const;
+  // A child of a running split is neither dropped nor open.
+  bool is_reserved(PartitionId id) const { return keyspaces_.is_reserved(id); }
   bool is_leaderless(PartitionId id) const;
 
   // The wanted voters of group 0. For those of a data partition, ask GroupDirectory.

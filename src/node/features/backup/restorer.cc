@@ -87,6 +87,7 @@ Result<void> Restorer::begin(const BackupHeader& header) {
     keyspace.disks.clear();
     keyspace.voters.clear();
     keyspace.learners.clear();
+    keyspace.split.reset();
     keyspace.transition.reset();  // all nodes start with the same table and the same records
     if (keyspace.leaderless()) {
       fit_replicas(keyspace);

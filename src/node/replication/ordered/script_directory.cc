@@ -13,15 +13,26 @@ bool ScriptDirectory::covers(PartitionId partition) const {
   auto& group0 = partitions_.group0();
   if (group0.integrity().quarantined()) {
     next_partition_ = PartitionId();
-  } else if (partition >= next_partition_ && !group0.is_locked()) {
+  } else if (!is_created(partition) && !group0.is_locked()) {
     const auto stored = group0.machine().get(kKeyspacesRowKey);
     const auto table = stored ? decode_keyspaces(*stored) : std::nullopt;
     if (table && (!awaited_recovery_ || table->members.recovery == awaited_recovery_)) {
       awaited_recovery_ = Formation();
       next_partition_ = table->next_partition;
+      splits_.clear();
+      for (const auto& keyspace : table->keyspaces) {
+        if (keyspace.split) {
+          splits_.push_back(*keyspace.split);
+        }
+      }
     }
   }
-  return partition < next_partition_;
+  return is_created(partition);
+}
+
+bool ScriptDirectory::is_created(PartitionId partition) const {
+  return partition < next_partition_ &&
+         std::ranges::none_of(splits_, [=](const Split& one) { return one.reserves(partition); });
 }
 
 bool ScriptDirectory::shares_cache(PartitionId owner, PartitionId user) const {

@@ -1,6 +1,8 @@
 // Lets each partition find the script catalog and the scripts of the other partitions.
 #pragma once
 
+#include <vector>
+
 #include "kv/commands/scripts.h"
 #include "node/replication/ordered/group_directory.h"
 #include "node/replication/ordered/partitions.h"
@@ -33,10 +35,14 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   void propose_fence(Partition& target, std::int64_t flushed_at) const;
 
  private:
+  // A child is created at the switch of its split, long after it got its id.
+  bool is_created(PartitionId partition) const;
+
   const Partitions& partitions_;
   const Metadata& metadata_;
   // From group 0's applied state. After a restart, Metadata can be ahead of that.
   mutable PartitionId next_partition_;
+  mutable std::vector<Split> splits_;
   mutable Formation awaited_recovery_;
 };
 

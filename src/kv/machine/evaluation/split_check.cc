@@ -1,0 +1,60 @@
+#include "kv/machine/evaluation/split_check.h"
+
+#include <utility>
+
+#include "model/keys.h"
+#include "model/slot_filter.h"
+
+namespace kvorum::kv {
+
+void SplitCheck::begin_script(SplitCounter* counter, PartitionId parent, const Command& script) {
+  const auto* const layout = counter != nullptr ? counter->planned_layout(parent) : nullptr;
+  counter_ = nullptr;
+  if (layout == nullptr) {
+    return;
+  }
+  parent_ = parent;
+  script_ = &script;
+  script_slot_.reset();
+  bool is_refused = false;  // by routing
+  each_key(script, [&](ByteView key) {
+    script_slot_ = script_slot_.value_or(slot_of(key));
+    is_refused = is_refused || leaves(*layout, slot_of(key));
+  });
+  counter_ = is_refused ? nullptr : counter;
+  if (!command_slot_) {
+    each_key(*command_,
+             [&](ByteView key) { command_slot_ = command_slot_.value_or(slot_of(key)); });
+  }
+}
+
+bool SplitCheck::leaves(const Keyspace& layout, Slot slot) const {
+  const auto home = script_slot_.value_or(command_slot_.value_or(slot));
+  return layout.partition_of(slot) != layout.partition_of(home);
+}
+
+// The rules are those of ScriptHost::prepare().
+void SplitCheck::check(const Command& call) {
+  const auto* const layout = counter_->planned_layout(parent_);  // the script may have yielded
+  if (layout == nullptr) {
+    return;
+  }
+  bool is_refused = sorts_across(*layout, call);
+  const auto use = [&](Slot slot) {
+    command_slot_ = command_slot_.value_or(slot);
+    is_refused = is_refused || leaves(*layout, slot);
+  };
+  if (call.op == Op::kScan || cmd::spec_of(call).has(cmd::kAllPartitions)) {
+    const auto slot = slot_filter_of(call);
+    is_refused = !slot;
+    if (slot) {
+      use(*slot);
+    }
+  }
+  each_key(call, [&](ByteView key) { use(slot_of(key)); });
+  if (is_refused) {
+    std::exchange(counter_, nullptr)->count(parent_, Crossing::kRefused, *script_);
+  }
+}
+
+}  // namespace kvorum::kv
