@@ -73,6 +73,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_reads = &eviction_.access;
   options_.kv.script_directory = &ordered_.script_directory;
+  options_.kv.split_counter = &split_.counts;
+  dispatch_.router.set_split_counter(split_.counts);
   admission_.limit_evaluations(options_.kv);
   blocking_.waiters.pause_while(
       [this](PartitionId id) { return admission_.workers.check_pause(id); });
@@ -126,7 +128,8 @@ Result<void> Replica::restore(const store::Store& store) {
           runtime_.log(LogLevel::kWarn, warning);
         }
         return ordered_.lifecycle.open_cataloged(store);
-      });
+      })
+      .and_then([&] { return split_.open(store); });
 }
 
 void Replica::tick(Now now) {
@@ -175,6 +178,7 @@ void Replica::sweep() {
   ordered_.script_directory.advance_catalog(ordered_.groups);
   members_.tick();
   placement_.tick();
+  split_.tick();
   sweep_.set(now + kSweepInterval);
 }
 
@@ -222,6 +226,7 @@ void Replica::drain(Output& out, Now now) {
   }
   staleness_.drain();
   // Persist.
+  split_.copies.drain(batch, out);
   persist(batch);
   transfers_.drain(batch, out);
   placement_.drain(batch);
@@ -382,6 +387,7 @@ void Replica::refresh_metadata() {
     query_.server.retry_held();
     policies_.wake_waiting();
     eviction_.on_metadata();
+    split_.on_metadata();
   }
   refresh_members();
   if (cluster_.settings.refresh()) {

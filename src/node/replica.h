@@ -25,6 +25,7 @@
 #include "node/base/session/sessions.h"
 #include "node/control/members/module.h"
 #include "node/control/placement/module.h"
+#include "node/control/split/module.h"
 #include "node/control/transitions/module.h"
 #include "node/dispatch/module.h"
 #include "node/features/admission/admission.h"
@@ -172,6 +173,7 @@ class Replica final : public Node {
   PlacementModule placement_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_, cluster_,
                               ordered_, transfers_, cluster_port_, members_, eviction_.limit,
                               eviction_.counter, pubsub_.relayed}};
+  SplitModule split_{{runtime_, disk_, partitions_, cluster_}};
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};

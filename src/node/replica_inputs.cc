@@ -252,7 +252,11 @@ void Replica::step(DiskDone done, Now now) {
   } else if (const auto* ingested = std::get_if<IngestDone>(&done)) {
     if (auto* partition = partitions_.find(ingested->partition)) {
       partition->ingested(*ingested);
+    } else {
+      split_.copies.on_written(*ingested);
     }
+  } else if (auto* reader = std::get_if<ReaderDone>(&done)) {
+    split_.copies.on_read(std::move(*reader));
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
     transfers_.on_read(loaded->loaded);
     if (auto* partition = partitions_.find(loaded->partition)) {

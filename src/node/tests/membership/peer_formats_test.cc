@@ -17,6 +17,7 @@
 #include "node/control/members/messages.h"
 #include "node/control/members/stop_command.h"
 #include "node/control/planning/stop_check.h"
+#include "node/control/split/report.h"
 #include "node/control/transitions/message.h"
 #include "node/dispatch/command_monitor.h"
 #include "node/dispatch/replica_waits.h"
@@ -225,6 +226,16 @@ WorkerReport worker_report() {
   return report;
 }
 
+SplitReport split_report() {
+  SplitReport report;
+  auto& plan = report.plans[2];
+  plan.counts = {Duration(3), {{{NodeId(1), 4}}, "a"}, {}};
+  plan.keys = 5;
+  plan.has_feed = true;
+  plan.copies.push_back({PartitionId(6), PartitionId(7), CopyState::kFailed, "b"});
+  return report;
+}
+
 std::vector<Golden> periodic_reports() {
   return {
       {Heartbeat{300, 2, 3, 26379, NodeHealth::kUnavailable, true, false},
@@ -236,6 +247,7 @@ std::vector<Golden> periodic_reports() {
            1000, 1100, 30, {KeyspaceId(), KeyspaceId(4)}, true, NodeId(2), {KeyspaceId(5)}, 6},
        "7ee807cc081e0102060200040105"},
       {worker_report(), "850101ac02050102010304"},
+      {split_report(), "86010203010104016100000501010607030162"},
       {MembersMessage{MembersMessage::Type::kPrepare, Formation(UINT64_MAX - 1), "1,2"},
        "6d0004030103312c32"},
       {MemberReport{true, {NodeId(2), NodeId(3)}, {{PartitionId(4), {5, 6}}}}, "0103322c33040506"},

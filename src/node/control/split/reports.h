@@ -1,0 +1,40 @@
+// Sends this node's SplitReport, and keeps those of all members.
+#pragma once
+
+#include <map>
+#include <span>
+
+#include "node/base/cluster/module.h"
+#include "node/base/cluster/peer_reports.h"
+#include "node/base/cluster/report_sender.h"
+#include "node/control/split/counts.h"
+#include "node/control/split/report.h"
+#include "node/replication/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class SplitReports {
+ public:
+  SplitReports(ClusterModule& cluster, const Partitions& partitions, SplitCounts& counts);
+
+  // Sends a report if one is due, or if anything in it has changed.
+  void send(std::span<const CopyReport> copies);
+  void on_message(const Query& query, SplitReport report);
+
+  // The rest is for a keyspace with a plan.
+  // The current reports of the members, this node included, without copies of earlier attempts.
+  std::map<NodeId, PlanReport> of(const Keyspace& keyspace) const;
+  // For KV.KEYSPACE DESCRIBE.
+  Keyspaces::Fields describe(const Keyspace& keyspace) const;
+
+ private:
+  PlanReport observe(const Keyspace& keyspace, std::span<const CopyReport> copies) const;
+
+  ClusterModule& cluster_;
+  const Partitions& partitions_;
+  SplitCounts& counts_;
+  ReportSender<SplitReport> sender_;
+  PeerReports<SplitReport> received_;
+};
+
+}  // namespace kvorum::node
