@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -21,8 +22,39 @@ struct Division {
   PartitionId parent;
   PartitionRange children;
   PartitionRange keyspace;  // all of its new partitions
+
+  // The position in `children`. Empty if the slot belongs to another parent.
+  std::optional<std::uint32_t> child_with(Slot slot) const;
 };
 
+// Collects the changes of the children's records that correspond to changes of the parent's.
+class ChildChanges {
+ public:
+  ChildChanges(const Division& division, Generation generation)
+      : division_(division), generation_(generation) {}
+
+  // Without a value, the record is erased. A chunk must follow the key that names it.
+  Result<void> add(ByteView key, std::optional<ByteView> value);
+  // Whether a large collection has moved to another child, which then lacks its chunks.
+  bool has_moved_collection() const { return has_moved_collection_; }
+
+  std::size_t bytes() const { return bytes_; }
+  std::vector<store::ChangeRows> take();
+
+ private:
+  Result<void> add_key(ByteView key, std::optional<ByteView> value);
+  Result<void> add_chunk(ByteView key, std::optional<ByteView> value);
+  void append(PartitionId child, ByteView key, std::optional<ByteView> value);
+
+  Division division_;
+  Generation generation_;
+  std::unordered_map<std::uint64_t, PartitionId> child_of_collection_;
+  bool has_moved_collection_ = false;
+  std::map<PartitionId, store::RowChanges> changes_;
+  std::size_t bytes_ = 0;
+};
+
+// Writes the children of a whole checkpoint.
 class Divider {
  public:
   // Receives the bytes of chunks that are copied so far, and their total. An error cancels.
@@ -46,21 +78,19 @@ class Divider {
   std::uint64_t digest_of(PartitionId child, WallMs log_time) const;
 
  private:
-  Result<void> add_key(ByteView key, ByteView value);
   Result<void> copy_chunks(const OnProgress& on_progress);
-  Result<void> put(PartitionId partition, ByteView key, ByteView value);
+  Result<void> flush_if_full();
   Result<void> flush();
 
   Division division_;
   Generation generation_;
   std::vector<store::Store*> stores_;
   Holds holds_;
-  std::unordered_map<std::uint64_t, PartitionId> child_of_collection_;
   std::uint64_t chunk_bytes_ = 0;
   StoredDigest shared_records_;
   std::map<PartitionId, std::uint64_t> key_digests_;
-  std::map<PartitionId, store::RowChanges> buffers_;
-  std::size_t buffered_bytes_ = 0;
+  ChildChanges changes_{division_, generation_};
+  store::RowChanges chunks_;  // for the parent's id
 };
 
 }  // namespace kvorum::kv

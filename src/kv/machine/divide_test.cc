@@ -1,5 +1,6 @@
 #include "kv/machine/divide.h"
 
+#include "kv/machine/child_digests.h"
 #include "kv/machine/test_log.h"
 #include "kv/storage/table.h"
 #include "model/keys.h"
@@ -26,11 +27,10 @@ class Divide : public testing::Test {
   }
 
   Result<void> divide(const Division& division, const Divider::OnProgress& on_progress = {}) {
-    const auto source = store::open_mem();
-    checkpoint(parent_, *source);
-    record_ = Machine::decode(source->partition_record(kTestPartition).value().value()).value();
+    checkpoint(parent_, *source_);
+    record_ = Machine::decode(source_->partition_record(kTestPartition).value().value()).value();
     Divider divider(division, record_.generation, {first_.get(), second_.get()});
-    for (auto rows = source->rows(kTestPartition, record_.generation); rows->valid();
+    for (auto rows = source_->rows(kTestPartition, record_.generation); rows->valid();
          rows->next()) {
       if (auto added = divider.add(rows->key(), rows->value()); !added) {
         return added;
@@ -57,6 +57,7 @@ class Divide : public testing::Test {
   TestLog log_{parent_};
   Machine::Record record_;
   std::map<PartitionId, std::uint64_t> digests_;
+  std::unique_ptr<store::Store> source_ = store::open_mem();
   std::unique_ptr<store::Store> first_ = store::open_mem();
   std::unique_ptr<store::Store> second_ = store::open_mem();
 };
@@ -111,6 +112,33 @@ TEST_F(Divide, WritesChunksInBatchesAndCanBeCanceled) {
   const auto rows = second_->rows(child, record_.generation);
   rows->seek(chunk_key(0, 0));
   EXPECT_TRUE(rows->valid() && rows->key().starts_with(kChunkType));
+}
+
+TEST_F(Divide, ChildDigestsFollowTheParentsChangesUntilAFlush) {
+  const auto key_digests = [this] {
+    first_ = store::open_mem();
+    EXPECT_TRUE(divide(kInThree));
+    std::vector<std::uint64_t> digests;
+    for (const auto id : kChildren) {
+      digests.push_back(load(*first_, id).digest());
+    }
+    return digests;
+  };
+  write_every_type(100);
+  auto expected = key_digests();
+  parent_.begin_child_digests(kInThree);
+  write_every_type(101);
+  write("del hash100");
+  write("lpop list100");
+  write("srem set100 member1");
+  write("rename zset100 b");
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    EXPECT_NE(parent_.child_digests()->changes()[i], 0U);
+    expected[i] += parent_.child_digests()->changes()[i];
+  }
+  EXPECT_EQ(key_digests(), expected);
+  log_.apply(Spec{Op::kFlush});
+  EXPECT_EQ(parent_.child_digests(), nullptr);
 }
 
 TEST_F(Divide, RefusesAKeyOfAnotherParent) {

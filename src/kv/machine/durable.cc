@@ -113,6 +113,7 @@ std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chun
 
 void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   auto& s = *state_;
+  CHECK(!s.rewriter);
   s.has_stored_digest = with_digest;
   const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
   auto& checkpoint = s.checkpoint.emplace(
@@ -204,6 +205,14 @@ void Machine::finish_rewrite(Generation copy) {
     s.stored_feed.reset();
   }
 }
+
+void Machine::begin_child_digests(const Division& division) {
+  state_->child_digests.emplace(state_->table, division);
+}
+const ChildDigests* Machine::child_digests() const {
+  return state_->child_digests ? &*state_->child_digests : nullptr;
+}
+void Machine::end_child_digests() { state_->child_digests.reset(); }
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;

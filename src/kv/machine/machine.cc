@@ -332,6 +332,7 @@ void Machine::State::flush(const Command& command, Version version) {
   if (!KVORUM_MUTANT(kRewriteAfterFlush)) {
     rewriter.reset();
   }
+  child_digests.reset();
   const FeedRestart feed(table);
   garbage.push_back(table.drop(!legacy::flushes_absent_keys(command)));
   feed.start_in(table, version, log_time);
@@ -550,6 +551,7 @@ void Machine::drop_keys() {
   set_listener(nullptr);
   state_->checkpoint.reset();
   state_->rewriter.reset();
+  state_->child_digests.reset();
   state_->garbage.push_back(state_->table.drop());
 }
 

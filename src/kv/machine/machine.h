@@ -31,9 +31,11 @@
 
 namespace kvorum::kv {
 
+class ChildDigests;
 class Rewriter;
 class Scripts;
 class Table;
+struct Division;
 struct Feed;
 struct KeyRef;
 
@@ -238,6 +240,11 @@ class Machine {
   // After Rewriter::copy(): the next checkpoint completes that generation, and drops the old one.
   void finish_rewrite(Generation copy);
   void cancel_rewrite();
+
+  // For a split, and not during a rewrite (kv/machine/child_digests.h). FLUSHDB ends it too.
+  void begin_child_digests(const Division& division);
+  const ChildDigests* child_digests() const;  // null: it has ended
+  void end_child_digests();
 
   // Partition record: what a snapshot or a restart must know besides the rows.
   struct Record {

@@ -11,6 +11,7 @@
 
 #include "kv/base/version_counter.h"
 #include "kv/commands/scripts.h"
+#include "kv/machine/child_digests.h"
 #include "kv/machine/clients.h"
 #include "kv/machine/machine.h"
 #include "kv/machine/scrub.h"
@@ -84,6 +85,7 @@ struct Machine::State {
       dropped;  // from the first generation dropped since the last checkpoint
   std::optional<Checkpoint> checkpoint;  // that is being encoded
   std::optional<Rewriter> rewriter;
+  std::optional<ChildDigests> child_digests;
   std::vector<Command> prepared;   // reused from run to run
   std::vector<KeyRef> first_keys;  // of the next few of them
   std::vector<Rows> garbage;       // what FLUSHDB left behind, freed in slices

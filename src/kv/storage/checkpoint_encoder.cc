@@ -24,7 +24,7 @@ CheckpointEncoder::CheckpointEncoder(Table& table, bool completes_copy)
     : table_(table),
       completes_copy_(completes_copy || KVORUM_MUTANT(kRewriteNotUndone)),
       first_piece_bytes_(std::min(table.dirty_bytes(), kCheckpointPieceBytes)) {
-  CHECK(table.encoder_ == nullptr && table.rewriter_ == nullptr && table.undo_ == nullptr);
+  CHECK(table.encoder_ == nullptr && table.undo_ == nullptr);
   table.release_detached(table.detached_.size());
   deleted_.swap(table.gone_);
   positions_.swap(table.dirty_);

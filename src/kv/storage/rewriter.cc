@@ -31,13 +31,13 @@ bool Rewriter::can_sort(const Table& table) {
 }
 
 Rewriter::Rewriter(Table& table) : table_(table) {
-  CHECK(table.encoder_ == nullptr && table.rewriter_ == nullptr && table.undo_ == nullptr);
+  CHECK(table.encoder_ == nullptr && table.undo_ == nullptr);
   // tidy: allow pure, because they are sorted
   for (const auto& [id, large] : table.larges_) {
     collections_.push_back(id);
   }
   std::ranges::sort(collections_, std::greater());
-  table.rewriter_ = this;
+  table.set_digest_listener(this);
 }
 
 void Rewriter::charge(std::size_t bytes) {

@@ -18,7 +18,7 @@
 
 namespace kvorum::kv {
 
-class Rewriter {
+class Rewriter final : public DigestListener {
  public:
   // The keys of a slot are sorted at once.
   static constexpr std::size_t kMaxSlotKeys = 32768;
@@ -26,7 +26,7 @@ class Rewriter {
 
   // This and all other calls happen between two log entries.
   explicit Rewriter(Table& table);
-  ~Rewriter() { table_.rewriter_ = nullptr; }
+  ~Rewriter() override { table_.set_digest_listener(nullptr); }
   Rewriter(const Rewriter&) = delete;
   Rewriter& operator=(const Rewriter&) = delete;
 
@@ -35,8 +35,7 @@ class Rewriter {
   // After the copy: whether all that it has read from memory matches the table's digests.
   bool is_intact() const { return !has_damaged_chunk_ && digest_ == table_.digest(); }
 
-  // The key's part of the table's digest changes by that amount.
-  void on_changed(const KeyRef& ref, std::uint64_t amount);
+  void on_changed(const KeyRef& ref, std::uint64_t amount) override;
 
  private:
   // Holding the node makes the collection copy it before any change.

@@ -9,7 +9,6 @@
 #include "base/mutant.h"
 #include "base/work_containers.h"
 #include "kv/storage/checkpoint_encoder.h"
-#include "kv/storage/rewriter.h"
 #include "kv/storage/undo.h"
 
 namespace kvorum::kv {
@@ -483,8 +482,13 @@ void Table::set_copied(Row& row) {
   }
 }
 
-void Table::add_to_rewriter(const KeyRef& ref, std::uint64_t amount) {
-  rewriter_->on_changed(ref, amount);
+void Table::set_digest_listener(DigestListener* listener) {
+  CHECK(listener == nullptr || digest_listener_ == nullptr);
+  digest_listener_ = listener;
+}
+
+void Table::notify_digest_listener(const KeyRef& ref, std::uint64_t amount) {
+  digest_listener_->on_changed(ref, amount);
 }
 
 }  // namespace kvorum::kv

@@ -48,6 +48,14 @@ struct StoredRow {
   ByteView value;
 };
 
+// Follows the digest of some of a table's keys. A table has at most one.
+class DigestListener {
+ public:
+  virtual ~DigestListener() = default;
+  // The key's part of the table's digest changes by that amount.
+  virtual void on_changed(const KeyRef& ref, std::uint64_t amount) = 0;
+};
+
 class CheckpointEncoder;
 class MemoryObserver;
 class MemoryScope;
@@ -209,6 +217,8 @@ class Table {
   // What commands have taken since the caller reset it. It is not stored.
   Taken& taken() const { return taken_; }
   std::uint64_t digest() const { return digest_; }
+  // Null removes it. drop() does not call it.
+  void set_digest_listener(DigestListener* listener);
   // What a key adds to it. `value_sum` is the checksum of the value, or a collection's digest.
   static std::uint64_t fingerprint(std::uint64_t key_hash, const StoredRow& row,
                                    std::uint64_t value_sum);
@@ -265,11 +275,11 @@ class Table {
   void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
     digest_ += amount;
     scrub_digest_ += amount * static_cast<std::uint64_t>(Rows::position(ref) < scrub_position_);
-    if (rewriter_ != nullptr) [[unlikely]] {
-      add_to_rewriter(ref, amount);
+    if (digest_listener_ != nullptr) [[unlikely]] {
+      notify_digest_listener(ref, amount);
     }
   }
-  void add_to_rewriter(const KeyRef& ref, std::uint64_t amount);
+  [[gnu::noinline]] void notify_digest_listener(const KeyRef& ref, std::uint64_t amount);
   void mark(const KeyRef& ref, Row& row, std::size_t bytes_before);
   void set_dirty(Row& row, std::uint64_t position);
   void set_copied(Row& row);
@@ -304,7 +314,7 @@ class Table {
   std::size_t dirty_chunk_bytes_ = 0;
   std::size_t copied_bytes_ = 0;
   CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress
-  Rewriter* rewriter_ = nullptr;
+  DigestListener* digest_listener_ = nullptr;
   std::bitset<4096> long_keys_;    // by hash; a bit stays set until drop()
   std::size_t longest_value_ = 0;  // since drop(), without large collections
   std::uint64_t expired_ = 0;
