@@ -54,6 +54,13 @@ DiskDone read_cursor(CursorJob job) {
   return done;
 }
 
+DiskDone run_reader(ReaderJob job, const store::Store& store) {
+  if (const auto read = job.reader->read(store, job.max_bytes); !read) {
+    return DiskFailed{read.error()};
+  }
+  return ReaderDone{std::move(job.reader)};
+}
+
 }  // namespace
 
 void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
@@ -73,6 +80,10 @@ void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
         open_cursor(std::move(*cursor_job), done);
       } else if (cursor_job->id != CursorJob::kClose) {
         done.push_back(read_cursor(std::move(*cursor_job)));
+      }
+    } else if (auto* reader_job = std::get_if<ReaderJob>(&job)) {
+      if (reader_job->max_bytes != ReaderJob::kClose) {
+        done.push_back(run_reader(std::move(*reader_job), store_));
       }
     } else {
       read_snapshot(std::get<SnapshotJob>(job), done);

@@ -68,9 +68,22 @@ struct IngestJob {  // on a Disk of its own, so that it delays no other job
   // Instead, an unsynced write on the Disk of the WriteJobs. Unlike them, it never waits for space.
   bool through_log = false;
 };
+// Long work on stored records, done in steps. Its owner must not use it during a ReaderJob.
+class StoreReader {
+ public:
+  virtual ~StoreReader() = default;
+  // One step of about that size. An error stops the node.
+  virtual Result<void> read(const store::Store& store, std::size_t max_bytes) = 0;
+};
+struct ReaderJob {                          // in no order with the others, like a FetchJob
+  static constexpr std::size_t kClose = 0;  // as a size: releases the reader, without an answer
+
+  std::shared_ptr<StoreReader> reader;
+  std::size_t max_bytes = kTransferChunkBytes;
+};
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
-using DiskJob =
-    std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, IngestJob, RetryJob>;
+using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, IngestJob,
+                             ReaderJob, RetryJob>;
 
 struct WriteDone {
   std::uint64_t ticket = 0;                          // all writes up to this one are done
@@ -109,8 +122,11 @@ struct IngestDone {
   std::shared_ptr<const store::Checkpoint> checkpoint;
   bool ingested = false;  // see store::Store::ingest()
 };
+struct ReaderDone {
+  std::shared_ptr<StoreReader> reader;
+};
 using DiskDone = std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone,
-                              CursorDone, IngestDone>;
+                              CursorDone, IngestDone, ReaderDone>;
 
 class Disk {
  public:

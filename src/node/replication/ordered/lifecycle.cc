@@ -49,7 +49,7 @@ Result<void> PartitionLifecycle::open_stored(const store::Store& store) {
   for (const auto id : *stored) {
     if (deps_.metadata.is_dropped(id)) {
       dropped_.push_back(id);
-    } else if (!deps_.metadata.is_leaderless(id)) {
+    } else if (!deps_.metadata.is_leaderless(id) && !deps_.metadata.is_reserved(id)) {
       if (auto opened = open(id, store); !opened) {
         return opened;
       }

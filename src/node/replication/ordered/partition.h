@@ -131,10 +131,14 @@ class Partition {
   ColdFetcher& cold() { return listed(cold_); }
   Worker& worker() { return listed(worker_); }
   Evaluator& evaluator() { return listed(evaluator_); }
-  // These two cannot tell whether they have work, so the partition is drained in any case.
+  // These three cannot tell whether they have work, so the partition is drained in any case.
   raft::Raft& mutable_raft() {
     wake();
     return group_.raft();
+  }
+  Checkpointer& mutable_checkpointer() {
+    wake();
+    return checkpointer_;
   }
   Integrity& mutable_integrity() {
     wake();

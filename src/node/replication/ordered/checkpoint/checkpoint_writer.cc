@@ -192,7 +192,7 @@ CheckpointWriter::Added CheckpointWriter::complete(store::Batch& batch, bool wit
       continue;
     }
     // The other thread may be reading it, or have ingested it. Writing it twice is harmless.
-    if (step_ == Step::kIngesting) {
+    if (step_ == Step::kIngesting || is_shared_) {
       batch.operations.push_back(operation);
     } else {
       batch.operations.push_back(std::move(operation));

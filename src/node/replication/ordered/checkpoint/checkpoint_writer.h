@@ -32,6 +32,11 @@ class CheckpointWriter {
   Index index() const { return index_; }
   // Lengthens its slices, and lifts the rate limit on tables.
   void hurry();
+  // Its batch then keeps the records after it is written.
+  std::shared_ptr<const store::Checkpoint> share() {
+    is_shared_ = true;
+    return checkpoint_;
+  }
 
   bool is_slice_due(Instant now) const { return step_ == Step::kEncoding && timer_.is_due(now); }
   // On a fiber it may be suspended; the state must not change meanwhile.
@@ -70,6 +75,7 @@ class CheckpointWriter {
   AppliedState& state_;
   DiskBudget& disk_;
   bool urgent_ = false;
+  bool is_shared_ = false;
   bool through_log_ = false;  // in the current attempt; see IngestJob
   Index index_;
   Step step_ = Step::kEncoding;

@@ -71,7 +71,7 @@ std::optional<CheckpointDigests> Checkpointer::digests_of(const kv::Machine::Rec
 
 bool Checkpointer::has_changes() const {
   const auto& machine = *state_.machine;
-  return machine.applied() != durable_applied_ ||
+  return machine.applied() != durable_applied_ || is_forced_ ||
          (durable_applied_ && machine.has_stored_digest() != stores_digests_);
 }
 
@@ -91,7 +91,13 @@ bool Checkpointer::has_much_to_write() const {
           memory_.available_to(state_.id) == 0);
 }
 
+void Checkpointer::set_mirror(CheckpointMirror* mirror) {
+  mirror_ = mirror;
+  state_.machine->end_child_digests();
+}
+
 void Checkpointer::allow_rewrites(bool on) {
+  on = on && mirror_ == nullptr;
   const bool is_awaited = newest() < checkpoint_wanted_ || needs_checkpoint_;
   allows_rewrites_ = on && state_.id != kMetaPartition && !is_awaited;
   if (!rewrite_.is_active()) {
@@ -177,7 +183,8 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
     return;
   }
   const bool is_requested = is_required || timer_.is_due(now.mono);
-  if ((!is_large && !is_requested) || (allowed && has_changes() && prefers_rewrite(now))) {
+  if ((!is_large && !is_requested) || (mirror_ != nullptr && mirror_->is_behind()) ||
+      (allowed && has_changes() && prefers_rewrite(now))) {
     return;
   }
   const auto step = next_checkpoint_step(
@@ -202,11 +209,14 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
 
 void Checkpointer::begin(store::Batch unwritten, Now now) {
   replay_.set(0);
-  needs_checkpoint_ = false;
+  needs_checkpoint_ = is_forced_ = false;
   policy_.reset();
   begun_ = current_digests();
   state_.machine->begin_checkpoint(raft::encode(state_.config), stores_digests_);
   writer_.emplace(runtime_, disk_, state_, on_timer_, std::move(unwritten));
+  if (mirror_ != nullptr) {
+    mirror_->on_checkpoint_begun(*state_.machine, begun_, writer_->share());
+  }
   began_at_ = now.mono;
   state_.first_record.reset();
   retention_.on_checkpoint();
@@ -220,6 +230,9 @@ Index Checkpointer::on_written() {
     remember(begun_);
   }
   writer_.reset();
+  if (mirror_ != nullptr) {
+    mirror_->on_checkpoint_written();
+  }
   const auto now = runtime_.now().mono;
   evict_until_ = now + std::min(now - began_at_, kMaxEvictionPause);
   writing_.set(0);

@@ -11,6 +11,7 @@
 #include "node/base/runtime.h"
 #include "node/base/scan_check.h"
 #include "node/replication/ordered/applied_state.h"
+#include "node/replication/ordered/checkpoint/checkpoint_mirror.h"
 #include "node/replication/ordered/checkpoint/checkpoint_writer.h"
 #include "node/replication/ordered/checkpoint/log_retention.h"
 #include "node/replication/ordered/checkpoint/rewrite.h"
@@ -59,6 +60,14 @@ class Checkpointer {
     timer_.set(now);
     needs_checkpoint_ = true;
   }
+  // The same, even if nothing has changed.
+  void force(Instant now) {
+    hurry(now);
+    is_forced_ = true;
+  }
+  // Rewrites are off while it has one. Null removes it. Ends the machine's child digests.
+  void set_mirror(CheckpointMirror* mirror);
+  const CheckpointMirror* mirror() const { return mirror_; }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
   // Hurries the running checkpoint or rewrite, or begins a rewrite that is worthwhile. Returns
@@ -118,6 +127,8 @@ class Checkpointer {
   Rewrite rewrite_{runtime_, disk_, state_, on_timer_};
   bool allows_rewrites_ = false;
   bool needs_checkpoint_ = false;  // the next one cannot be skipped or replaced by a rewrite
+  bool is_forced_ = false;
+  CheckpointMirror* mirror_ = nullptr;
   Instant began_at_;
   Instant evict_until_ = Instant::min();
   LogRetention retention_{runtime_, disk_, memory_, state_};

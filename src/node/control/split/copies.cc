@@ -1,0 +1,167 @@
+#include "node/control/split/copies.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "base/codec.h"
+#include "model/keyspaces/partitions.h"
+#include "model/keyspaces/split.h"
+#include "node/replication/ordered/partition.h"
+
+namespace kvorum::node {
+namespace {
+
+// The ids of the children that may have records. The store lists no partition that has only those.
+constexpr ByteView kSplitChildrenRecord = "split-children";
+
+}  // namespace
+
+Result<void> SplitCopies::open(const store::Store& store) {
+  const auto record = store.record(kSplitChildrenRecord);
+  if (!record) {
+    return std::unexpected(record.error());
+  }
+  const auto ids = record->value_or(Bytes());
+  for (Reader reader(ids); !reader.done();) {
+    dropped_.emplace_back(reader.fixed<PartitionId::rep>());
+    if (!reader.ok()) {
+      return fail(ErrorCode::kCorrupt, "the record of unfinished splits is damaged");
+    }
+  }
+  has_work_ = has_new_children_ = !dropped_.empty();
+  return {};
+}
+
+void SplitCopies::on_metadata() {
+  std::set<PartitionId> wanted;
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (!keyspace.split || !keyspace.split->is_running()) {
+      continue;
+    }
+    const PartitionRange all(keyspace.split->first_child, keyspace.split->partitions);
+    for (const auto id : partitions_of(keyspace)) {
+      if (deps_.partitions.find(id) != nullptr) {
+        const auto children = children_of(keyspace, id);
+        wanted.insert(children[0]);
+        has_new_children_ |= parents_.try_emplace(children[0], Parent{{id, children, all}}).second;
+      }
+    }
+  }
+  for (auto at = parents_.begin(); at != parents_.end();) {
+    if (wanted.contains(at->first)) {
+      ++at;
+    } else {
+      discard_copy(at->second);
+      at = parents_.erase(at);
+      has_new_children_ = true;
+    }
+  }
+  has_work_ = has_work_ || has_new_children_;
+}
+
+// One parent is copied at a time, which limits the memory for the steps.
+void SplitCopies::work(store::Batch& batch, Output& out) {
+  bool may_begin = true;
+  for (auto& [first_child, parent] : parents_) {
+    if (parent.failure.empty()) {
+      advance(parent, may_begin, out);
+    }
+    may_begin = may_begin && parent.copy != nullptr && parent.copy->state() == CopyState::kReady;
+  }
+  persist(batch);
+  for (auto& reader : std::exchange(released_, {})) {
+    out.fetches.emplace_back(ReaderJob{std::move(reader), ReaderJob::kClose});
+  }
+  has_work_ = !parents_.empty();
+}
+
+void SplitCopies::advance(Parent& parent, bool may_begin, Output& out) {
+  const auto id = parent.division.parent;
+  auto* const partition = deps_.partitions.find(id);
+  if (parent.copy != nullptr && (partition == nullptr || parent.copy->is_outdated(*partition))) {
+    deps_.runtime.log(LogLevel::kInfo,
+                      fmt::format("partition {}: the copy for the split starts again", id.value()));
+    discard_copy(parent);
+  }
+  if (partition == nullptr) {
+    return;
+  }
+  Result<void> status;
+  if (deps_.disk.is_low()) {
+    status = fail(ErrorCode::kDiskFull, "disk space is low");
+  } else if (parent.copy != nullptr) {
+    status = parent.copy->drain(*partition, out);
+  } else if (may_begin && !partition->integrity().quarantined()) {
+    parent.copy = std::make_unique<ReplicaCopy>(deps_.runtime, parent.division, *partition);
+  }
+  if (!status) {
+    parent.failure = status.error().detail.substr(0, CopyReport::kMaxFailureBytes);
+    deps_.runtime.log(
+        LogLevel::kWarn,
+        fmt::format("partition {}: the copy for the split failed: {}", id.value(), parent.failure));
+    discard_copy(parent);
+  }
+}
+
+void SplitCopies::discard_copy(Parent& parent) {
+  if (const auto copy = std::exchange(parent.copy, nullptr)) {
+    std::ranges::move(copy->stop(deps_.partitions.find(parent.division.parent)),
+                      std::back_inserter(released_));
+    for (const auto child : parent.division.children) {
+      dropped_.push_back(child);
+    }
+  }
+}
+
+// A copy writes nothing before its first checkpoint is written, so this batch precedes its records.
+void SplitCopies::persist(store::Batch& batch) {
+  for (const auto child : std::exchange(dropped_, {})) {
+    batch.operations.emplace_back(store::DropPartition{child});
+  }
+  if (std::exchange(has_new_children_, false)) {
+    Bytes ids;
+    for (const auto& [first_child, parent] : parents_) {
+      for (const auto child : parent.division.children) {
+        put_fixed(ids, child.value());
+      }
+    }
+    batch.operations.emplace_back(store::PutRecord{Bytes(kSplitChildrenRecord), std::move(ids)});
+    batch.sync = true;
+  }
+}
+
+void SplitCopies::on_read(ReaderDone done) {
+  const auto takes = [&done](auto& entry) {
+    return entry.second.copy != nullptr && entry.second.copy->on_read(done);
+  };
+  if (!std::ranges::any_of(parents_, takes)) {
+    released_.push_back(std::move(done.reader));
+    has_work_ = true;
+  }
+}
+
+void SplitCopies::on_written(const IngestDone& done) {
+  const auto found = parents_.find(done.partition);
+  if (found != parents_.end() && found->second.copy != nullptr) {
+    found->second.copy->on_written(done);
+  }
+}
+
+std::vector<CopyReport> SplitCopies::reports() const {
+  std::vector<CopyReport> all;
+  all.reserve(parents_.size());
+  for (const auto& [first_child, parent] : parents_) {
+    auto state = parent.failure.empty() ? CopyState::kCopying : CopyState::kFailed;
+    if (parent.copy != nullptr) {
+      state = parent.copy->state();
+    }
+    all.push_back({parent.division.parent, parent.division.keyspace[0], state, parent.failure});
+  }
+  return all;
+}
+
+}  // namespace kvorum::node
