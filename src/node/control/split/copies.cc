@@ -32,7 +32,8 @@ Result<void> SplitCopies::open(const store::Store& store) {
       return fail(ErrorCode::kCorrupt, "the record of unfinished splits is damaged");
     }
   }
-  has_work_ = has_new_children_ = !dropped_.empty();
+  has_new_children_ = has_new_children_ || !dropped_.empty();
+  has_work_ = has_new_children_;
   return {};
 }
 
