@@ -22,9 +22,9 @@ std::string advice_after(const Error& error, const JobOptions& options, ByteView
                                           : " with --replace";
   return fmt::format(
       "{} the import again{}.{}", start, flag,
-      unfinished_key.empty() || options.overwrite
+      unfinished_key.empty()
           ? ""
-          : fmt::format(" Before that, delete {}, which may be incomplete.", unfinished_key));
+          : fmt::format(" Before that, delete the temporary key: {}", unfinished_key));
 }
 
 }  // namespace kvorum::app::importer

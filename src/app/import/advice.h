@@ -10,7 +10,7 @@ namespace kvorum::app::importer {
 
 inline constexpr ByteView kStartOver = "Run the import again with --replace.";
 
-// `unfinished_key` names a key of a live database that may lack pieces.
+// `unfinished_key` names a temporary key that may remain in a live database.
 std::string advice_after(const Error& error, const JobOptions& options,
                          ByteView unfinished_key = {});
 

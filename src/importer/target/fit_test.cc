@@ -38,6 +38,7 @@ std::string refusal(const Result<T>& result) {
 }
 
 constexpr FitRules kRules{};
+constexpr FitRules kOwnBackup{.original_limit = 10'000};
 
 TEST(RestoreFit, TheKeysOfALiveDestinationTakeRoom) {
   constexpr FitRules kLive{.may_exceed = false};
@@ -48,7 +49,6 @@ TEST(RestoreFit, TheKeysOfALiveDestinationTakeRoom) {
   EXPECT_THAT(refusal(fit_maxmemory(source_of({10}), capacity, kLive)),
               HasSubstr("needs 1,000 bytes beside the 9,000 of the present keys"));
 }
-constexpr FitRules kOwnBackup{.original_limit = 10'000};
 
 TEST(RestoreFit, OnlyTheLastWriteMayExceedMaxmemory) {
   const auto capacity = limited("noeviction");

@@ -1,5 +1,5 @@
 // Writes a snapshot to the target. Collections are sent in batches, with ordinary commands.
-// In a live database, each key is written with one command if possible.
+// In a live database, each key appears atomically.
 #pragma once
 
 #include <cstdint>
@@ -56,7 +56,7 @@ class Loader {
   // Does not work with a sink or with postponed deadlines.
   void set_live(Live live) { live_ = live; }
   const Counts& counts() const { return counts_; }
-  // After a failure in a live database: names the key that may lack pieces, if there is one.
+  // After a failure in a live database: names the temporary key that may remain, if any.
   const std::string& unfinished_key() const { return unfinished_key_; }
 
  private:

@@ -1,7 +1,9 @@
 // The part of Loader that writes to a database which clients are using.
 #include <algorithm>
+#include <random>
 #include <utility>
 
+#include "base/checksum.h"
 #include "client/error_reply.h"
 #include "importer/target/loader.h"
 #include "importer/target/long_string.h"
@@ -27,6 +29,22 @@ bool has_state_beyond_restore(const rdb::Key& key) {
          std::ranges::any_of(key.info.stream.groups, [](const rdb::Group& group) {
            return std::ranges::any_of(group.consumers, holds_released_entries);
          });
+}
+
+// RENAME needs both keys in one partition. The random part separates concurrent imports.
+Bytes temporary_name_in(Slot slot) {
+  const auto prefix = fmt::format("kvorum-import:{:08x}:", std::random_device()());
+  for (std::uint64_t number = 0;; ++number) {
+    if (auto name = prefix + std::to_string(number); slot_of(name) == slot) {
+      return name;
+    }
+  }
+}
+
+// The replies of SET NX, RESTORE and RENAMENX.
+bool says_key_exists(const wire::Reply& reply) {
+  return reply.is_nil() || client::has_error_code(reply, ErrorCode::kBusyKey) ||
+         (reply.type == wire::Reply::Type::kInteger && reply.integer == 0);
 }
 
 }  // namespace
@@ -78,7 +96,7 @@ void Loader::send_whole(const rdb::Key& key, ByteView option) {
   target_.select(key.database);
   target_.send(request_,
                [this, database = key.database, name = Bytes(key.name)](const wire::Reply& reply) {
-                 if (reply.is_nil() || client::has_error_code(reply, ErrorCode::kBusyKey)) {
+                 if (says_key_exists(reply)) {
                    live_.existing->add(database, name);
                    keep(database, name);
                  } else if (reply.is_error()) {
@@ -89,23 +107,37 @@ void Loader::send_whole(const rdb::Key& key, ByteView option) {
                });
 }
 
-// It waits for the first reply, because the pieces must not be added to another value.
+// The pieces go to a temporary key, so that they cannot mix with the writes of clients.
 Result<void> Loader::write_listed_pieces(const rdb::Key& key, ByteView deadline, ByteView tag,
                                          ByteView reason) {
+  const auto name = temporary_name_in(slot_of(key.name));
+  auto temporary = key;
+  temporary.name = name;
+  unfinished_key_ = key_text(key.database, name);
+  console_.print(fmt::format("loading in pieces: {}: {}; its temporary name is {}",
+                             key_text(key.database, key.name), reason, name));
+  std::string refusal;
+  const auto note_refusal = [&refusal](const wire::Reply& reply) {
+    if (reply.is_error() && refusal.empty()) {
+      refusal = reply.text;
+    }
+  };
   target_.select(key.database);
-  return target_.call({live_.overwrites ? "DEL" : "EXISTS", key.name})
-      .and_then([&](const wire::Reply& found) -> Result<void> {
-        if (!live_.overwrites && found.integer != 0) {
-          live_.existing->add(key.database, key.name);
-          keep(key.database, key.name);
-          return {};
-        }
-        unfinished_key_ = key_text(key.database, key.name);
-        console_.print(fmt::format("loading in pieces: {}: {}", unfinished_key_, reason));
-        return write_key(key, deadline, tag)
-            .and_then([this] { return target_.drain(); })
-            .transform([this] { unfinished_key_.clear(); });
-      });
+  redirect([&](const rdb::Key&, Arguments request, const Target::OnReply&) {
+    target_.send(request, note_refusal);
+  });
+  const auto written = write_key(temporary, deadline, tag);
+  redirect(nullptr);
+  if (target_.drain() && written && refusal.empty()) {
+    request_.assign({live_.overwrites ? "RENAME" : "RENAMENX", name, key.name});
+    send_whole(key, "");
+  } else if (!refusal.empty()) {
+    omit(key, refusal);
+  }
+  return target_.call({"DEL", name}).and_then([&](const wire::Reply&) -> Result<void> {
+    unfinished_key_.clear();
+    return written;
+  });
 }
 
 void Loader::keep(std::uint64_t database, ByteView name) {

@@ -90,6 +90,8 @@ class Selective(DatabaseTest):
         self.assertEqual([read_value(self.main, name)
                           for name in ("string", "large", "list", "missing", present[0])],
                          ["new", "new", ["new"], ["old"], "new"])
+        self.assertEqual(listed("loading in pieces", output), ["large"])
+        self.assertEqual(self.main.ask("KEYS", "kvorum-import:*"), [])
 
     def test_a_key_that_is_too_large_for_restore_is_loaded_in_pieces_and_listed(self):
         element = "e" * 1_000_000
@@ -105,6 +107,20 @@ class Selective(DatabaseTest):
         self.assertEqual(self.main.ask("LLEN", "list"), TOO_LARGE // len(element))
         self.assertEqual(self.main.ask("PEXPIRETIME", "list"), FUTURE)
         self.assertEqual(self.main.ask("GETRANGE", "fits", -3, -1), "end")
+        self.assertEqual(self.keys(0), ["bitmap", "fits", "list"])
+
+    def test_keys_in_pieces_replace_those_of_any_partition(self):
+        self.target.ask("KV.KEYSPACE", "CREATE", "sharded", "partitions=8")
+        self.addCleanup(self.kvorum.ask, "KV.KEYSPACE", "DROP", "sharded")
+        names = ("a", "{b}x", "{}c")
+        send_all(self.target, [("SELECT", "sharded"),
+                               *(("SETRANGE", name, TOO_LARGE, "end") for name in names)])
+        file = self.back_up()
+        send_all(self.target, [("SET", name, "new") for name in names])
+        done = self.expect(0, "Verified 3 keys", file, "--only-db=sharded", "--overwrite",
+                           "--verify")
+        self.assertEqual(done.stderr.count("loading in pieces"), 3)
+        self.assertEqual(self.target.ask("DBSIZE"), 3)
 
     def test_an_expired_or_empty_value_overwrites_nothing(self):
         deadline = PAST.to_bytes(8, "little")
