@@ -30,11 +30,15 @@ def moment():
     return middle
 
 
+def await_version(cluster):
+    wait_for(lambda: int(cluster.status(1)["cluster-version"]) >= FIRST_VERSION, "the version")
+
+
 def ordered_cluster(nodes, *extra):
-    """It has no leaderless keyspace, which would make each replay incomplete."""
+    """It has no leaderless keyspace, so its bases are complete while nodes are down."""
     cluster = Cluster(nodes, *extra)
     try:
-        wait_for(lambda: int(cluster.status(1)["cluster-version"]) >= FIRST_VERSION, "the version")
+        await_version(cluster)
         cluster.ask(1, "KV.KEYSPACE", "DROP", "fast")
     except BaseException:
         cluster.destroy()

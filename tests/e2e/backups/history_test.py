@@ -1,24 +1,28 @@
 """Point-in-time restore: the guide's procedure, and the times and files that are refused."""
 # Test group: check
 
-import datetime
+import math
 import os
 import pathlib
 import shlex
 import shutil
 import subprocess
+import time
 import unittest
 
-from harness import BINARY, DEADLINE, ROOT, manual_commands, run, wait_for
-from history_harness import Follower, History, Restored, moment, ordered_cluster, time_text
+from harness import BINARY, DEADLINE, ROOT, Cluster, manual_commands, run, wait_for
+from history_harness import (CLOCK_ERROR, Follower, History, Restored, await_version, moment,
+                             time_text)
 
 
 class HistoryTest(unittest.TestCase):
+    nodes = 1
     extra = ()
 
     def setUp(self):
-        self.cluster = ordered_cluster(1, *self.extra)
+        self.cluster = Cluster(self.nodes, *self.extra)
         self.addCleanup(self.cluster.destroy)
+        await_version(self.cluster)
         self.folder = pathlib.Path(self.cluster.dir)
         self.past = self.folder / "past.backup"
         self.follower = Follower(self.cluster)
@@ -45,42 +49,72 @@ class HistoryTest(unittest.TestCase):
 
 
 class Guide(HistoryTest):
-    extra = ("--databases", 10)
+    """On a trial cluster with the default settings."""
 
-    def run_section(self, heading, at=""):
-        """Returns the output of the section's commands."""
-        lines = manual_commands("operating/backup.md", heading)
-        self.assertTrue(lines, heading)
+    nodes = 3
+    extra = ("--databases", 16)
+
+    def pass_14_02(self):
+        """Chooses the time zone in which the next second is 14:02, and returns that second."""
+        second = math.ceil(time.time() + CLOCK_ERROR)
+        self.zone = time.strftime("ZZZ-%H:%M:%S", time.gmtime((14 * 60 + 2) * 60 - second))
+        wait_for(lambda: time.time() > second + CLOCK_ERROR, "the clock to advance")
+        return second
+
+    def run_lines(self, lines):
+        """Returns their output."""
+        self.assertTrue(lines)
         output = ""
         for line in lines:
-            line = line.replace("7001", str(self.cluster.port(1))).replace("14:02", at)
-            done = subprocess.run([os.path.abspath(BINARY), *shlex.split(line, comments=True)[1:]],
-                                  cwd=self.folder, capture_output=True, text=True, timeout=DEADLINE)
+            words = shlex.split(line.replace("7001", str(self.cluster.port(1))), comments=True)
+            done = subprocess.run([os.path.abspath(BINARY), *words[1:]], cwd=self.folder, text=True,
+                                  env=os.environ | {"TZ": self.zone}, capture_output=True,
+                                  timeout=DEADLINE)
             self.assertEqual(done.returncode, 0, f"{line}\n{done.stderr}")
             output += done.stdout + done.stderr
         return output
 
-    def test_flushed_keys_return_and_later_writes_survive(self):
+    def run_section(self, heading):
+        return self.run_lines(manual_commands("operating/backup.md", heading))
+
+    def flush_by_mistake(self):
+        """Returns the Unix time of 14:02."""
         self.ask("SET", "user:1", "in the base")
         self.follow()
         self.ask("HSET", "user:2", "name", "ann")
         self.ask("MSET", "user:3", "old", "cache:1", "stale")
-        before = moment()
+        before = self.pass_14_02()
         self.ask("FLUSHDB")
         self.ask("MSET", "user:3", "new", "order:1", "since")
         self.follower.catch_up()
+        return before
 
-        self.assertIn("flush of keyspace 'main'", self.run_section("1. Find the moment"))
-        local = datetime.datetime.fromtimestamp(before).isoformat(timespec="milliseconds")
-        self.assertIn(time_text(before), self.run_section("2. Look at the old keys", local))
-        with self.cluster.connect(1) as connection:
-            connection.ask("SELECT", 9)
-            self.assertCountEqual(connection.ask("KEYS", "*"), ["user:1", "user:2", "user:3"])
-        self.assertRegex(self.run_section("3. Bring the keys back"), r"kept: .*user:3")
+    def expect_old_and_new_keys(self):
         self.assertEqual(self.ask("MGET", "user:1", "user:3", "order:1", "cache:1"),
                          ["in the base", "new", "since", None])
         self.assertEqual(self.ask("HGETALL", "user:2"), ["name", "ann"])
 
+    def test_a_replay_of_all_keyspaces_is_complete_and_brings_flushed_keys_back(self):
+        self.flush_by_mistake()
+        self.run_lines([
+            "kvorum backup --list history",
+            "kvorum backup --from history --at 14:02 --out past.backup",
+            "kvorum backup --verify past.backup",
+            "kvorum import past.backup --only-db 0 --match 'user:*' --missing-only -p 7001"])
+        self.expect_old_and_new_keys()
+
+    def test_the_guide_works_as_written(self):
+        before = self.flush_by_mistake()
+        self.assertIn("flush of keyspace 'main'", self.run_section("1. Find the moment"))
+        self.assertIn(time_text(before), self.run_section("2. Look at the old keys"))
+        with self.cluster.connect(1) as connection:
+            connection.ask("SELECT", 9)
+            self.assertCountEqual(connection.ask("KEYS", "*"), ["user:1", "user:2", "user:3"])
+        self.assertRegex(self.run_section("3. Bring the keys back"), r"kept: .*user:3")
+        self.expect_old_and_new_keys()
+
+
+class Leaderless(HistoryTest):
     def test_settings_and_leaderless_keyspaces_are_as_in_the_base(self):
         def write(value):
             self.ask("ACL", "SETUSER", value, "on")
