@@ -16,6 +16,11 @@ namespace {
 // A base's first frame ends with the keyspace table, whose size varies.
 constexpr std::size_t kBaseHeaderStepBytes = std::size_t{16} << 10;
 
+std::filesystem::path incomplete_base_path(const std::filesystem::path& directory,
+                                           std::uint64_t number) {
+  return base_path(directory, number).concat(".incomplete");
+}
+
 // The number after the first hyphen, or 0.
 std::uint64_t number_in_name(const std::string& name) {
   std::uint64_t number = 0;
@@ -42,7 +47,8 @@ Result<void> delete_history_file(const std::filesystem::path& path) {
   return error ? fail(ErrorCode::kIo, "{}: {}", path.string(), error.message()) : Result<void>();
 }
 
-// Returns 0 if no base is old enough. A base with a damaged header does not count.
+// Returns 0 if no base is old enough. An incomplete one does not count, nor one with a damaged
+// header.
 std::uint64_t oldest_base_to_keep(const std::filesystem::path& directory, const Listing& listing,
                                   std::uint32_t keep, WallMs now) {
   const auto age_ms = std::chrono::milliseconds(std::chrono::days(keep)).count();
@@ -67,12 +73,21 @@ std::filesystem::path log_path(const std::filesystem::path& directory, std::uint
   return directory / fmt::format("log-{:06}.history", number);
 }
 
+Result<File> open_base(const std::filesystem::path& directory, std::uint64_t number) {
+  const auto incomplete = incomplete_base_path(directory, number);
+  std::error_code ignored;
+  return File::open(
+      std::filesystem::exists(incomplete, ignored) ? incomplete : base_path(directory, number),
+      O_RDONLY);
+}
+
 Result<Listing> list_directory(const std::filesystem::path& directory) {
   return names_in_directory(directory).transform([](const std::vector<std::string>& names) {
     Listing listing;
     for (const auto& name : names) {
       const auto number = number_in_name(name);
-      if (name == base_path({}, number).string()) {
+      if (name == base_path({}, number).string() ||
+          name == incomplete_base_path({}, number).string()) {
         listing.bases.push_back(number);
       } else if (name == log_path({}, number).string()) {
         listing.logs.push_back(number);
@@ -147,7 +162,10 @@ Result<std::vector<std::uint64_t>> delete_expired(const std::filesystem::path& d
   // Bases go first, so that an interruption leaves none without its logs.
   Result<void> deleted;
   for (const auto number : listing->bases) {
-    deleted = deleted.and_then([&] { return delete_history_file(base_path(directory, number)); });
+    for (const auto& path :
+         {base_path(directory, number), incomplete_base_path(directory, number)}) {
+      deleted = deleted.and_then([&] { return delete_history_file(path); });
+    }
   }
   for (const auto number : listing->logs) {
     deleted = deleted.and_then([&] { return delete_history_file(log_path(directory, number)); });

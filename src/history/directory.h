@@ -1,5 +1,5 @@
 // The directory of a history: base-N.backup and log-N.history, which begin together, and a lock.
-// A failed base has no file, so every base is complete.
+// A failed base has no file. One that may lack leaderless writes is base-N.backup.incomplete.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,9 @@ namespace kvorum::history {
 
 std::filesystem::path base_path(const std::filesystem::path& directory, std::uint64_t number);
 std::filesystem::path log_path(const std::filesystem::path& directory, std::uint64_t number);
+
+// Opens the base, whether it is complete or not.
+Result<File> open_base(const std::filesystem::path& directory, std::uint64_t number);
 
 // The numbers of the files, ascending. Those of the logs are consecutive, unless one is missing.
 struct Listing {
@@ -34,8 +37,8 @@ Result<File> lock_directory(const std::filesystem::path& directory);
 // Deletes the files that never got their final names. The caller must have the lock.
 void delete_unfinished(const std::filesystem::path& directory);
 
-// Deletes the oldest bases and their logs, as long as `keep` bases remain and the oldest of those
-// is `keep` days old at `now`. Returns the numbers of the deleted bases.
+// Deletes the oldest bases and their logs, as long as `keep` complete bases remain and the oldest
+// of those is `keep` days old at `now`. Returns the numbers of the deleted bases.
 Result<std::vector<std::uint64_t>> delete_expired(const std::filesystem::path& directory,
                                                   std::uint32_t keep, WallMs now);
 

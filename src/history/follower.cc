@@ -1,6 +1,5 @@
 #include "history/follower.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -99,8 +98,7 @@ void Follower::read_cluster(const Listing& listing) {
     }
   }
   for (const auto number : listing.bases | std::views::reverse) {
-    if (const auto base = File::open(base_path(options_.directory, number), O_RDONLY)
-                              .and_then(read_base_header)) {
+    if (const auto base = open_base(options_.directory, number).and_then(read_base_header)) {
       header_.cluster = base->cluster;
       return;
     }
@@ -109,7 +107,7 @@ void Follower::read_cluster(const Listing& listing) {
 
 // 0 unless the current log has a base with an undamaged header.
 std::uint64_t Follower::size_of_base() const {
-  return File::open(base_path(options_.directory, header_.number), O_RDONLY)
+  return open_base(options_.directory, header_.number)
       .and_then([](const File& base) {
         return read_base_header(base).and_then([&](const auto&) { return base.size(); });
       })
@@ -152,7 +150,6 @@ void Follower::apply_table(const KeyspaceTable& table) {
     }
   }
   table_ = table;
-  ++table_changes_;
 }
 
 void Follower::record(const LogFrame& frame) {
@@ -172,7 +169,6 @@ std::set<PartitionId> Follower::silent_since(Instant time) const {
 
 Round Follower::begin_round(const std::set<PartitionId>& partitions) const {
   Round round;
-  round.table_changes = table_changes_;
   for (const auto id : partitions) {
     if (const auto found = partitions_.find(id); found != partitions_.end() && !is_disk_failing_) {
       round.request.after[id] = found->second.cursor;
@@ -190,25 +186,22 @@ Result<std::set<PartitionId>> Follower::add(const Round& round, Instant asked_at
                 options_.directory.string(), header_.cluster.value(), reply.cluster.value());
   }
   cluster_time_ = reply.time;
-  // Otherwise an overlapping round may have brought a newer table or bootstrap id.
-  const bool is_newest = round.table_changes == table_changes_;
   std::set<PartitionId> behind;
   if (!writer_ || reply.bootstrap_id != header_.formation) {
-    return (is_newest ? begin_after_hole(reply) : Result<void>()).transform([&] { return behind; });
+    return begin_after_hole(reply).transform([&] { return behind; });
+  }
+  // It comes first, because replay dates a change after the confirmations that precede it.
+  if (table_ != reply.keyspaces) {
+    record(LogKeyspaces{reply.time, reply.keyspaces});
   }
   for (const auto& [id, piece] : reply.pieces) {
-    const auto found = partitions_.find(id);
-    if (found != partitions_.end() && piece.status != node::LogPiece::Status::kUnavailable &&
-        found->second.cursor == round.request.after.at(id)) {
-      found->second.answered_at = std::max(found->second.answered_at, asked_at);
+    if (piece.status != node::LogPiece::Status::kUnavailable && partitions_.contains(id)) {
+      partitions_.at(id).answered_at = asked_at;
       add_piece(id, round);
       if (piece.status == node::LogPiece::Status::kOk && !piece.confirmation) {
         behind.insert(id);
       }
     }
-  }
-  if (is_newest && table_ != reply.keyspaces) {
-    record(LogKeyspaces{reply.time, reply.keyspaces});
   }
   return behind;
 }

@@ -21,7 +21,6 @@ namespace kvorum::history {
 // A request, and its reply with compressed entries.
 struct Round {
   node::LogRequest request;
-  std::uint64_t table_changes = 0;  // that the follower had seen before the request
   node::LogReply reply;
   std::map<PartitionId, std::vector<PackedEntries>> entries;
 
@@ -61,9 +60,8 @@ class Follower {
   // Selects the partitions without an answer to a request that was made after that time.
   std::set<PartitionId> silent_since(Instant time) const;
   Round begin_round(const std::set<PartitionId>& partitions) const;
-  // Rounds may overlap, and the first to return a partition's entries wins. Returns those that it
-  // has won, and that have more entries waiting. Errors: kIdentity if the reply is from another
-  // cluster, and those of sync().
+  // Takes the last round that was begun. Returns the partitions that have more entries waiting.
+  // Errors: kIdentity if the reply is from another cluster, and those of sync().
   Result<std::set<PartitionId>> add(const Round& round, Instant asked_at);
   // After an error, the follower requests no entries until a later call succeeds.
   Result<void> sync();
@@ -76,6 +74,7 @@ class Follower {
 
   // If a base is due, begins its log. The caller must then take the base, and call end_base().
   Result<std::optional<BaseJob>> begin_base(Instant now);
+  // An incomplete base has succeeded, because it has all ordered keyspaces.
   void end_base(bool succeeded, Instant now);
 
  private:
@@ -109,7 +108,6 @@ class Follower {
   bool is_disk_failing_ = false;
 
   std::optional<KeyspaceTable> table_;
-  std::uint64_t table_changes_ = 0;
   std::map<PartitionId, Partition> partitions_;
   WallMs cluster_time_;
   std::optional<WallMs> confirmed_;

@@ -166,17 +166,16 @@ TEST_F(Following, AnUnavailablePartitionHoldsBackOnlyTheConfirmedTime) {
   EXPECT_THAT(follower_->silent_since(answered), ElementsAre(kSecond));
 }
 
-TEST_F(Following, OverlappingRoundsStoreEachEntryOnceAndKeepTheNewerTable) {
+TEST_F(Following, ANewKeyspaceIsStoredBeforeTheConfirmationsThatCoverItsCreation) {
   start();
-  applied_[kFirst] = 11;
-  const auto late = fetch();
-  applied_[kFirst] = 12;
   add_keyspace("new");
   ASSERT_TRUE(step());
-  ASSERT_TRUE(follower_->add(late, now_));
-  ASSERT_TRUE(follower_->sync());
-  EXPECT_THAT(stored(1), ElementsAre(11, 12));
-  EXPECT_EQ(follower_->silent_since(Instant::max()).size(), 3U);
+  auto reader = LogReader::open(log_path(directory_, 1)).value();
+  std::size_t after_table = 0;
+  while (const auto frame = reader.next().value()) {
+    after_table = std::holds_alternative<LogKeyspaces>(*frame) ? 0 : after_table + 1;
+  }
+  EXPECT_EQ(after_table, 2U);
 }
 
 TEST_F(Following, LargeRepliesKeepTheirOrder) {
@@ -239,11 +238,9 @@ TEST_F(Following, AHoleCausesABaseAlsoAfterARestart) {
 
 TEST_F(Following, ANewBootstrapIdBeginsALogWithAHole) {
   start();
-  const auto late = fetch();
   cluster_.bootstrap_id = Formation(9);
   applied_[kFirst] = 11;
   EXPECT_EQ(base_after(), 0U);
-  ASSERT_TRUE(follower_->add(late, now_));
   EXPECT_EQ(base_after(), 2U);
   EXPECT_THAT(stored(1), IsEmpty());
   EXPECT_THAT(header_of(2).hole, HasSubstr("recovered"));
@@ -349,6 +346,26 @@ TEST_F(Following, RetentionKeepsEnoughBasesAndEnoughDays) {
   fs::resize_file(base_path(directory_, 4), 3);
   EXPECT_THAT(delete_expired(directory_, 2, first_day + 99 * kDayMs).value(), IsEmpty());
   EXPECT_THAT(list_directory(directory_).value().logs, ElementsAre(2, 3, 4));
+}
+
+TEST_F(Following, AnIncompleteBaseEndsAHoleButReplacesNoCompleteOne) {
+  start();
+  statuses_[kFirst] = Status::kTruncated;
+  ASSERT_EQ(base_after(), 0U);
+  statuses_.clear();
+  ASSERT_EQ(base_after(), 2U);
+  finish_base(2);
+  fs::rename(base_path(directory_, 2), directory_ / "base-000002.backup.incomplete");
+  restart();
+  EXPECT_EQ(base_after(std::chrono::hours(1)), 0U);
+  EXPECT_TRUE(open_base(directory_, 2));
+
+  const auto much_later = cluster_.time + 99 * kDayMs;
+  EXPECT_THAT(delete_expired(directory_, 1, much_later).value(), IsEmpty());
+  ASSERT_EQ(base_after(std::chrono::days(1)), 3U);
+  finish_base(3);
+  EXPECT_THAT(delete_expired(directory_, 1, much_later).value(), ElementsAre(1, 2));
+  EXPECT_THAT(list_directory(directory_).value().bases, ElementsAre(3));
 }
 
 }  // namespace kvorum::history::follower_test

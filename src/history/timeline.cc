@@ -1,6 +1,5 @@
 #include "history/timeline.h"
 
-#include <fcntl.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
@@ -166,7 +165,7 @@ Result<Timeline> Timeline::open(const std::filesystem::path& directory, std::str
     logs.emplace(number, LogReader::open(log_path(directory, number)));
   }
   for (const auto number : listing->bases) {
-    bases.emplace(number, File::open(base_path(directory, number), O_RDONLY));
+    bases.emplace(number, open_base(directory, number));
     expect_log(number);
   }
   const auto newest = logs.rbegin()->first;

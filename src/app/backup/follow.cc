@@ -1,6 +1,5 @@
-// The follower's threads and connections. The main lane requests all partitions every second. The
-// standby lane, at another node, requests those that are late, so that neither a frozen node nor a
-// partition without a majority delays the rest. A base has its own thread.
+// The follower's threads. One fetches the log, one takes a base, and the main thread waits for
+// signals and deletes old files.
 #include "app/backup/follow.h"
 
 #include <fmt/format.h>
@@ -9,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <mutex>
 #include <thread>
@@ -25,8 +25,10 @@ namespace kvorum::app {
 namespace {
 
 constexpr Duration kFollowInterval = 1s;
-constexpr Duration kFollowLateAfter = 1400ms;
-constexpr Duration kFollowPollInterval = 100ms;
+// After this time, a node counts as frozen. The limit doubles after each timeout until the follower
+// has caught up, because the link may be slow instead.
+constexpr Duration kFollowMinTimeout = 5s;
+constexpr Duration kFollowMaxTimeout = 80s;
 constexpr Duration kFollowConfirmInterval = 15s;
 constexpr Duration kFollowRetentionInterval = 60s;
 // A follower that is behind syncs at least after this many bytes.
@@ -50,6 +52,11 @@ Result<wire::Reply> call_for_history(client::Client& client, std::span<const Byt
       code == kGeneric ? ". A history needs the data port of a kvorum newer than 0.9.0" : "");
 }
 
+// Unlike fmt::print, this does not throw if the output is a file on a full disk, or a closed pipe.
+void print_follow_note(const std::string& text) {
+  std::fprintf(stderr, "%s\n", printable(text).c_str());
+}
+
 // Prints a problem once, and again only after it has changed.
 class FollowWarning {
  public:
@@ -58,9 +65,9 @@ class FollowWarning {
       complain(kOk, fmt::format("warning: {}", text));
     }
   }
-  void clear(ByteView text) {
+  void clear(const std::string& text) {
     if (!std::exchange(last_, {}).empty()) {
-      fmt::print(stderr, "{}\n", text);
+      print_follow_note(text);
     }
   }
 
@@ -72,51 +79,53 @@ class FollowJob {
  public:
   FollowJob(FollowFlags flags, history::Follower follower,
             const std::vector<client::Endpoint>& endpoints)
-      : flags_(std::move(flags)), follower_(std::move(follower)), nodes_(endpoints, {}) {
-    main_.endpoint = standby_.endpoint = endpoints.front();
-  }
+      : flags_(std::move(flags)),
+        nodes_(endpoints, {}),
+        endpoint_(endpoints.front()),
+        follower_(std::move(follower)) {}
 
   [[noreturn]] void run();
 
  private:
-  struct Lane {
-    client::Endpoint endpoint;
-    std::optional<client::Client> connection;
-    std::set<PartitionId> behind;
-    Instant due = Instant::min();  // the next round for other partitions
-    std::size_t failures = 0;      // in a row
-  };
   using Lock = std::unique_lock<std::mutex>;
 
-  [[noreturn]] void run_lane(Lane& lane);
-  void run_round(Lane& lane, const std::set<PartitionId>& partitions, Lock& lock);
-  void store(Lane& lane, const history::Round& round, Instant asked_at);
-  void on_failure(Lane& lane, const Error& error);
-  void move_on(Lane& lane);
-  void report_silence(Instant now);
-  void confirm(Lane& lane, Lock& lock);
-  void learn_nodes(Lane& lane, Lock& lock);
+  [[noreturn]] void fetch_log();
+  // Returns the partitions that have more entries waiting.
+  std::set<PartitionId> run_round(const std::set<PartitionId>& partitions);
+  std::set<PartitionId> store(const history::Round& round, Instant asked_at);
+  Result<wire::Reply> call(std::span<const ByteView> request);
+  void on_failure(const Error& error);
+  void move_on();
+  void set_timeout(Duration timeout);
+  bool check_silence();
+  void learn_nodes();
+  void confirm();
   void take_base(const history::BaseJob& job, const client::Endpoint& endpoint);
   void delete_expired();
   [[noreturn]] void exit_locked(int code);
 
   const FollowFlags flags_;
-  // It protects all that follows, except each lane's connection, and is never held during a
-  // request.
-  std::mutex mutex_;
-  history::Follower follower_;
+
+  // Only the thread that fetches the log uses these.
   KnownNodes nodes_;
-  Lane main_;
-  Lane standby_;
+  client::Endpoint endpoint_;
+  std::optional<client::Client> connection_;
+  Duration timeout_ = kFollowMinTimeout;
+  std::size_t failures_ = 0;  // in a row
   bool has_reply_ = false;
   Instant none_silent_at_;
+  Instant next_full_round_ = Instant::min();
   Instant next_confirm_ = Instant::min();
   Instant next_lookup_ = Instant::min();
-  Instant next_retention_ = Instant::min();
   FollowWarning network_warning_;
   FollowWarning silence_warning_;
   FollowWarning disk_warning_;
   FollowWarning confirm_warning_;
+
+  // It protects all that follows, and is never held during a request.
+  std::mutex mutex_;
+  history::Follower follower_;
+  Instant next_retention_ = Instant::min();
   FollowWarning retention_warning_;
 };
 
@@ -141,8 +150,7 @@ void FollowJob::run() {
     }
   }
   ::pthread_sigmask(SIG_BLOCK, &stops, nullptr);  // the threads inherit it
-  std::thread([this] { run_lane(main_); }).detach();
-  std::thread([this] { run_lane(standby_); }).detach();
+  std::thread(&FollowJob::fetch_log, this).detach();
   const timespec step{.tv_sec = 1, .tv_nsec = 0};
   while (::sigtimedwait(&stops, nullptr, &step) < 0) {
     delete_expired();
@@ -151,148 +159,150 @@ void FollowJob::run() {
   exit_locked(kOk);
 }
 
-void FollowJob::run_lane(Lane& lane) {
-  const bool is_main = &lane == &main_;
-  Lock lock(mutex_);
+// Requests all partitions every second, and in between those that are behind.
+void FollowJob::fetch_log() {
+  std::set<PartitionId> wanted;
   while (true) {
-    const auto now = follow_clock();
-    auto wanted = std::exchange(lane.behind, {});
-    const bool is_due = now >= lane.due && (is_main || has_reply_);
-    if (is_due) {
-      wanted.merge(follower_.silent_since(is_main ? Instant::max() : now - kFollowLateAfter));
-      report_silence(now);
+    if (const auto now = follow_clock(); wanted.empty() || now >= next_full_round_) {
+      std::this_thread::sleep_for(std::max(next_full_round_, now) - now);
+      next_full_round_ = follow_clock() + kFollowInterval;
+      const Lock lock(mutex_);
+      wanted = follower_.silent_since(Instant::max());
     }
-    if (wanted.empty() && !(is_due && is_main)) {
-      lock.unlock();
-      std::this_thread::sleep_for(lane.due > now ? std::min(lane.due - now, kFollowPollInterval)
-                                                 : kFollowPollInterval);
-      lock.lock();
+    wanted = run_round(wanted);
+    const bool has_silent_partition = has_reply_ && check_silence();
+    if (failures_ > 0) {
       continue;
     }
-    if (is_due) {
-      lane.due = now + kFollowInterval;
+    confirm();
+    if (follow_clock() >= next_lookup_) {
+      next_lookup_ = follow_clock() + kFollowConfirmInterval;
+      learn_nodes();
+      if (has_silent_partition) {
+        move_on();  // another node may reach its replicas
+      }
     }
-    if (!is_main && nodes_.name(lane.endpoint) == nodes_.name(main_.endpoint)) {
-      move_on(lane);
-    }
-    run_round(lane, wanted, lock);
   }
 }
 
-void FollowJob::run_round(Lane& lane, const std::set<PartitionId>& partitions, Lock& lock) {
-  if (!lane.connection || lane.connection->endpoint() != lane.endpoint) {
-    lane.connection.emplace(client::Options{.endpoints = {lane.endpoint}});
-  }
+std::set<PartitionId> FollowJob::run_round(const std::set<PartitionId>& partitions) {
+  Lock lock(mutex_);
   auto round = follower_.begin_round(partitions);
   lock.unlock();
   const auto asked_at = follow_clock();
   const auto encoded = encode_message(round.request);
   const std::array<ByteView, 3> request{"KV.BACKUP", "LOG", encoded};
   const auto fetched =
-      call_for_history(*lane.connection, request).and_then([&](const wire::Reply& reply) {
-        return round.set_reply(reply.text);
-      });
+      call(request).and_then([&](const wire::Reply& reply) { return round.set_reply(reply.text); });
   lock.lock();
   if (!fetched) {
-    return on_failure(lane, fetched.error());
+    if (follow_clock() - asked_at >= timeout_) {
+      set_timeout(std::min(2 * timeout_, kFollowMaxTimeout));
+    }
+    on_failure(fetched.error());
+    return {};
   }
-  store(lane, round, asked_at);
-  if (lane.failures == 0) {
-    learn_nodes(lane, lock);
-    confirm(lane, lock);
+  auto behind = store(round, asked_at);
+  if (behind.empty()) {
+    set_timeout(kFollowMinTimeout);
   }
+  return behind;
 }
 
-void FollowJob::store(Lane& lane, const history::Round& round, Instant asked_at) {
-  const auto stored = follower_.add(round, asked_at);
-  if (!stored && stored.error().code == ErrorCode::kIdentity) {
-    return on_failure(lane, {ErrorCode::kIdentity, fmt::format("{}: {}", to_string(lane.endpoint),
-                                                               stored.error().detail)});
+// The caller has the lock.
+std::set<PartitionId> FollowJob::store(const history::Round& round, Instant asked_at) {
+  const auto behind = follower_.add(round, asked_at);
+  if (!behind && behind.error().code == ErrorCode::kIdentity) {
+    on_failure(
+        {ErrorCode::kIdentity, fmt::format("{}: {}", to_string(endpoint_), behind.error().detail)});
+    return {};
   }
-  lane.failures = 0;
+  failures_ = 0;
   if (!has_reply_) {
     has_reply_ = true;
     none_silent_at_ = asked_at;
-    lane.due = asked_at;  // only now are the partitions known
-    standby_.due = follow_clock() + kFollowLateAfter;
-    fmt::print(stderr, "Following cluster {:016x} in {}\n", round.reply.cluster.value(),
-               printable(flags_.directory));
+    next_full_round_ = asked_at;  // only now are the partitions known
+    print_follow_note(fmt::format("Following cluster {:016x} in {}", round.reply.cluster.value(),
+                                  flags_.directory));
   }
   network_warning_.clear("The cluster answers again");
-  lane.behind = stored.value_or(std::set<PartitionId>());
-  if (!lane.behind.empty() && !round.has_confirmation() &&
+  if (behind && !behind->empty() && !round.has_confirmation() &&
       follower_.pending_bytes() < kFollowSyncBytes) {
-    return;
+    return *behind;
   }
-  const auto base = stored.and_then([&](const auto&) { return follower_.sync(); }).and_then([&] {
+  const auto base = behind.and_then([&](const auto&) { return follower_.sync(); }).and_then([&] {
     return follower_.begin_base(follow_clock());
   });
   if (!base) {
-    lane.behind.clear();
-    return disk_warning_.raise(base.error().detail +
-                               ". The follower keeps trying, and deletes nothing early");
+    disk_warning_.raise(base.error().detail +
+                        ". The follower keeps trying, and deletes nothing early");
+    return {};
   }
   disk_warning_.clear("The history is being written again");
   if (*base) {
-    std::thread(&FollowJob::take_base, this, **base, lane.endpoint).detach();
+    std::thread(&FollowJob::take_base, this, **base, endpoint_).detach();
   }
+  return *behind;
+}
+
+Result<wire::Reply> FollowJob::call(std::span<const ByteView> request) {
+  if (!connection_) {
+    connection_.emplace(client::Options{.endpoints = {endpoint_}, .request_timeout = timeout_});
+  }
+  return call_for_history(*connection_, request);
 }
 
 // After the first reply, every error may pass: a node is replaced, or a password file rewritten.
-void FollowJob::on_failure(Lane& lane, const Error& error) {
+// The caller has the lock.
+void FollowJob::on_failure(const Error& error) {
   if (!has_reply_ && error.code != ErrorCode::kIo) {
     const auto code = error.code == ErrorCode::kIdentity ? kBadInput : backup_exit_code(error);
     exit_locked(complain(code, error.detail));
   }
   const auto nodes = nodes_.endpoints().size();
-  if (++lane.failures < nodes) {
-    lane.due = Instant::min();
-  } else if (&lane == &main_ && lane.failures % nodes == 0) {
+  if (++failures_ < nodes) {
+    next_full_round_ = Instant::min();
+  } else if (failures_ % nodes == 0) {
     network_warning_.raise(error.detail + ". The follower keeps trying");
   }
-  move_on(lane);
+  move_on();
 }
 
-// The standby lane avoids the node of the main lane if there is a choice.
-void FollowJob::move_on(Lane& lane) {
+void FollowJob::move_on() {
   const auto all = nodes_.endpoints();
-  const auto current =
-      static_cast<std::size_t>(std::ranges::find(all, lane.endpoint) - all.begin());
-  for (std::size_t step = 1; step <= all.size(); ++step) {
-    const auto& next = all[(current + step) % all.size()];
-    if (&lane == &main_ || nodes_.name(next) != nodes_.name(main_.endpoint)) {
-      lane.endpoint = next;
-      return;
-    }
+  const auto current = static_cast<std::size_t>(std::ranges::find(all, endpoint_) - all.begin());
+  endpoint_ = all[(current + 1) % all.size()];
+  connection_.reset();
+}
+
+void FollowJob::set_timeout(Duration timeout) {
+  if (std::exchange(timeout_, timeout) != timeout) {
+    connection_.reset();
   }
 }
 
-void FollowJob::report_silence(Instant now) {
+// Warns, and returns true, if a partition has had no answer for some seconds.
+bool FollowJob::check_silence() {
+  const Lock lock(mutex_);
+  const auto now = follow_clock();
   const auto silent = follower_.silent_since(now - history::Follower::kMaxSilence);
-  if (!has_reply_) {
-    return;
-  }
   if (silent.empty()) {
     none_silent_at_ = now;
     silence_warning_.clear("All partitions are being followed again");
-  } else if (now - none_silent_at_ > 2 * kFollowInterval) {  // else it may be a new partition
-    silence_warning_.raise(fmt::format("the history of {} is not advancing, such as partition {}",
-                                       counted(silent.size(), "partition"),
-                                       silent.begin()->value()));
   }
+  if (now - none_silent_at_ <= 2 * kFollowInterval) {  // a new partition has not been asked yet
+    return false;
+  }
+  silence_warning_.raise(fmt::format("the history of {} is not advancing, such as partition {}",
+                                     counted(silent.size(), "partition"), silent.begin()->value()));
+  return true;
 }
 
-void FollowJob::learn_nodes(Lane& lane, Lock& lock) {
-  if (follow_clock() < next_lookup_) {
-    return;
-  }
-  next_lookup_ = follow_clock() + kFollowConfirmInterval;
+void FollowJob::learn_nodes() {
   for (std::size_t i = 0; i < std::size(kMemberRequests); ++i) {
-    lock.unlock();
-    const auto reply = call_for_history(*lane.connection, kMemberRequests[i]);
-    lock.lock();
+    const auto reply = call(kMemberRequests[i]);
     if (reply) {
-      nodes_.learn(lane.endpoint, *reply, i);
+      nodes_.learn(endpoint_, *reply, i);
     }
     if (reply || reply.error().code != ErrorCode::kRefused) {
       return;
@@ -300,21 +310,20 @@ void FollowJob::learn_nodes(Lane& lane, Lock& lock) {
   }
 }
 
-void FollowJob::confirm(Lane& lane, Lock& lock) {
+void FollowJob::confirm() {
+  Lock lock(mutex_);
   const auto time = follower_.confirmed();
+  lock.unlock();
   if (!time || follow_clock() < next_confirm_) {
     return;
   }
-  next_confirm_ = follow_clock() + kFollowConfirmInterval;
-  lock.unlock();
   const auto text = std::to_string(time->value());
   const std::array<ByteView, 3> request{"KV.BACKUP", "CONFIRM", text};
-  const auto reply = call_for_history(*lane.connection, request);
-  lock.lock();
+  const auto reply = call(request);
+  next_confirm_ = follow_clock() + (reply ? kFollowConfirmInterval : kFollowInterval);
   if (reply) {
     return confirm_warning_.clear("The cluster records the history's progress again");
   }
-  next_confirm_ = follow_clock() + kFollowInterval;
   confirm_warning_.raise("the cluster may not have recorded the history's progress: " +
                          reply.error().detail);
 }
@@ -331,11 +340,15 @@ void FollowJob::take_base(const history::BaseJob& job, const client::Endpoint& e
   const auto taken =
       file.open(path).and_then([&] { return download.run(input, file, check); }).and_then([&] {
         input.print_warnings();
-        return input.is_complete() ? file.commit() : fail(ErrorCode::kIo, "it is incomplete");
+        return input.is_complete() ? file.commit()
+                                   : file.commit_incomplete().transform([](const auto&) {});
       });
   if (taken) {
-    download.report_completion();
-    fmt::print(stderr, "Stored base {}: {}\n", job.number, input.summary());
+    if (input.is_complete()) {
+      download.report_completion();
+    }
+    print_follow_note(fmt::format("Stored {}base {}: {}", input.is_complete() ? "" : "incomplete ",
+                                  job.number, input.summary()));
   } else {
     complain(kOk, fmt::format("warning: base {} has failed, and is repeated within ten minutes: {}",
                               job.number, taken.error().detail));
@@ -359,8 +372,9 @@ void FollowJob::delete_expired() {
   if (!deleted) {
     return retention_warning_.raise("cannot delete old history: " + deleted.error().detail);
   }
+  retention_warning_.clear("Old history can be deleted again");
   for (const auto number : *deleted) {
-    fmt::print(stderr, "Deleted base {} and its logs\n", number);
+    print_follow_note(fmt::format("Deleted base {} and its logs", number));
   }
 }
 
