@@ -10,7 +10,8 @@ import sys
 import tempfile
 import unittest
 
-from harness import BINARY, DEADLINE, Connection, free_base_port, run
+from harness import BINARY, DEADLINE, Connection, free_base_port, run, wait_for
+from history_harness import History
 from redis_source import Redis
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -62,7 +63,16 @@ class Examples(unittest.TestCase):
         for command in commands:
             self.assertTrue(examples(command), command)
             for example in examples(command):
-                self.succeed(example)
+                if command == "backup" and "--follow" in example:
+                    self.record_history(example)
+                else:
+                    self.succeed(example)
+
+    def record_history(self, example):
+        follower = self.serve(example, self.base)
+        wait_for(History(self.dir / "history").periods, "a usable history")
+        follower.terminate()
+        self.assertEqual(follower.wait(DEADLINE), 0)
 
     def serve(self, example, port):
         server = self.enterContext(self.start("exec " + example, subprocess.DEVNULL))

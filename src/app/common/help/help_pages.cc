@@ -72,14 +72,19 @@ constexpr HelpPage kHelpPages[] = {
      "0 no violation, 1 a violation, 2 bad input, 3 unknown or incomplete"},
     {"kvorum backup",
      "kvorum backup --data ./kvorum-data --out monday.backup\n"
-     "kvorum backup --verify monday.backup",
-     "0 complete, 1 failed or incomplete (kept as FILE.incomplete), 2 bad input"},
+     "kvorum backup --verify monday.backup\n"
+     "kvorum backup -p 7001 --follow history --keep 7\n"
+     "kvorum backup --list history\n"
+     "kvorum backup --from history --at latest --only-db 0 --out past.backup",
+     "0 complete, 1 failed or incomplete (kept as FILE.incomplete, with --from as FILE), "
+     "2 bad input"},
     {"kvorum restore",
      "kvorum restore monday.backup --data ./restored --base-port 7006\n"
      "kvorum restore monday.backup --data ./divided --partitions main=12"},
     {"kvorum import",
      "kvorum import dump.rdb -p 7001 --replace\n"
      "kvorum import monday.backup -p 7001 --only-db 0 --map-db 0=9\n"
+     "kvorum import past.backup -p 7001 --only-db 0 --match 'greet*' --missing-only\n"
      "kvorum import redis://127.0.0.1:6379 --data ./kvorum-data --replace --verify"},
     {"kvorum export", "kvorum export dump.rdb -p 7001 --map-db fast=15",
      "0 complete, 1 failed or incomplete (kept as FILE.incomplete), 2 bad input"},
@@ -149,6 +154,10 @@ constexpr FlagLabel kHelpSections[] = {
 constexpr FlagLabel kValueNames[] = {
     {"kvorum audit", "FILE", "--out"},
     {"kvorum backup", "FILE", "--out"},
+    {"kvorum backup", "DIR", "--follow --list --from"},
+    {"kvorum backup", "DAYS", "--keep"},
+    {"kvorum backup", "TIME", "--at"},
+    {"kvorum backup", "DATABASE", "--only-db"},
     {"kvorum export", "FILE", "--out"},
     {"kvorum check", "DURATION", "--budget --clock-error"},
     {"kvorum check", "SIZE", "--memory"},
