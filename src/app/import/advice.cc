@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "psync/replica_link.h"
+
 namespace kvorum::app::importer {
 
 std::string advice_after(const Error& error, const JobOptions& options, ByteView unfinished_key) {
