@@ -108,7 +108,7 @@ class BaseReplay {
   BaseReplay(const ReplayPlan& plan, const ReplayOptions& options, const OnBackupFrame& on_frame)
       : plan_(plan), segment_(plan.segment), options_(options), on_frame_(on_frame) {}
 
-  Result<void> run() {
+  Result<ReplayOutcome> run() {
     total_bytes_ = segment_.base->size().value_or(0);
     for (const auto& [id, partition] : segment_.partitions) {
       for (const auto& frame : partition.frames) {
@@ -125,7 +125,8 @@ class BaseReplay {
       return finish_partition().and_then(
           [&] { return std::visit([this](const auto& one) { return this->add(one); }, frame); });
     };
-    return read_base(*segment_.base, on_base_frame, on_read_);
+    const auto read = read_base(*segment_.base, on_base_frame, on_read_);
+    return read.transform([this] { return outcome_; });
   }
 
  private:
@@ -136,6 +137,14 @@ class BaseReplay {
       return keyspace.id != KeyspaceId(0) &&
              (!segment_.is_selected(keyspace) || segment_.dropped_at(keyspace) <= plan_.time);
     });
+    // An import that creates a keyspace also starts a base, long before it ends.
+    const auto tables = segment_.possible_tables(plan_.time);
+    for (auto& keyspace : header.keyspaces.keyspaces) {
+      keyspace.importing = std::ranges::any_of(tables, [&keyspace](const KeyspaceTable* table) {
+        const auto* const same = find_same(*table, keyspace);
+        return same != nullptr && same->importing;
+      });
+    }
     table_ = header.keyspaces;
     find_omissions();
     // Nodes bootstrap together only if they were restored from backups with the same id.
@@ -159,14 +168,14 @@ class BaseReplay {
           continue;
         }
         if (find_same(segment_.header.keyspaces, keyspace) == nullptr && !segment_.only) {
+          outcome_.is_partial = true;
           warnings_[keyspace.name] =
               fmt::format("keyspace '{}' is missing, because it was created after the base of {}",
                           keyspace.name, time_text(segment_.start));
         } else if (keyspace.leaderless() && find_same(table_, keyspace) != nullptr) {
-          has_leaderless_ = true;
-          warnings_[keyspace.name] =
-              fmt::format("keyspace '{}' is leaderless, so it is as in the base of {}",
-                          keyspace.name, time_text(segment_.start));
+          warnings_[keyspace.name] = fmt::format(
+              "keyspace '{}' is leaderless, so it is as in the base of {}, without later writes",
+              keyspace.name, time_text(segment_.start));
         }
       }
     }
@@ -197,14 +206,23 @@ class BaseReplay {
 
   Result<void> add(const node::BackupRecords& records) {
     const auto* const keyspace = keyspace_of(records.partition);
-    const bool is_copied =
-        records.partition == kMetaPartition || (keyspace != nullptr && keyspace->leaderless());
+    const bool is_leaderless = keyspace != nullptr && keyspace->leaderless();
+    if (is_leaderless && records.keys > 0) {
+      outcome_.is_partial = true;
+    }
+    const bool is_copied = is_leaderless || records.partition == kMetaPartition;
     return is_copied ? on_frame_(records) : Result<void>();
   }
 
-  // Those of a base concern only leaderless keyspaces.
   Result<void> add(const node::BackupWarning& warning) {
-    return has_leaderless_ ? on_frame_(warning) : Result<void>();
+    for (const auto& keyspace : segment_.header.keyspaces.keyspaces) {
+      if (find_same(table_, keyspace) == nullptr &&
+          warning.text.starts_with(fmt::format("keyspace '{}'", keyspace.name))) {
+        return {};
+      }
+    }
+    outcome_.is_partial = true;
+    return on_frame_(warning);
   }
   static Result<void> add(const node::BackupNote&) { return {}; }
 
@@ -242,14 +260,14 @@ class BaseReplay {
   kv::Options kv_options_;
   KeyspaceTable table_;                          // of the new backup
   std::map<std::string, std::string> warnings_;  // by the keyspace's name
-  bool has_leaderless_ = false;                  // one that may have keys
+  ReplayOutcome outcome_;
   std::optional<ScratchMachine> scratch_;
 };
 
 }  // namespace
 
-Result<void> replay(const ReplayPlan& plan, const ReplayOptions& options,
-                    const OnBackupFrame& on_frame) {
+Result<ReplayOutcome> replay(const ReplayPlan& plan, const ReplayOptions& options,
+                             const OnBackupFrame& on_frame) {
   return BaseReplay(plan, options, on_frame).run();
 }
 

@@ -17,8 +17,14 @@ struct ReplayOptions {
   std::function<Result<void>(std::uint64_t done, std::uint64_t total)> on_progress;
 };
 
+struct ReplayOutcome {
+  // A keyspace is missing, or a leaderless one had keys in the base or was incomplete there. One
+  // that was empty gets only a warning frame.
+  bool is_partial = false;
+};
+
 // Passes on the frames of the backup. The last one follows only if every digest has matched.
-Result<void> replay(const ReplayPlan& plan, const ReplayOptions& options,
-                    const OnBackupFrame& on_frame);
+Result<ReplayOutcome> replay(const ReplayPlan& plan, const ReplayOptions& options,
+                             const OnBackupFrame& on_frame);
 
 }  // namespace kvorum::history

@@ -54,6 +54,7 @@ struct Past {
   std::set<PartitionId> with_records;
   std::vector<std::string> warnings;
   bool has_ended = false;
+  bool is_partial = false;
   std::string error;
 };
 
@@ -80,7 +81,10 @@ class Replay : public testing::Test, public TestRecording {
                                   return restorer.add(frame);
                                 });
                               })
-                              .and_then([&] { return restorer.finish(); });
+                              .and_then([&](ReplayOutcome outcome) {
+                                past.is_partial = outcome.is_partial;
+                                return restorer.finish();
+                              });
     past.error = replayed ? "" : replayed.error().detail;
     EXPECT_EQ(past.has_ended, replayed.has_value()) << past.error;
     return past;
@@ -334,10 +338,51 @@ TEST_F(Replay, OnlyNewAndLeaderlessKeyspacesGetWarnings) {
   const auto past = at(confirm());
   EXPECT_THAT(past.warnings, ElementsAre(StartsWith("keyspace 'carts' is leaderless"),
                                          StartsWith("keyspace 'young' is missing")));
+  EXPECT_TRUE(past.is_partial);
   EXPECT_EQ(past.header.keyspaces.find("dropped"), nullptr);
   EXPECT_TRUE(past.with_records.contains(carts.first_partition));
   EXPECT_THAT(at(now, "main").warnings, IsEmpty());
   EXPECT_THAT(at(now, "carts").warnings, ElementsAre(StartsWith("keyspace 'carts'")));
+}
+
+TEST_F(Replay, AnEmptyLeaderlessKeyspaceMakesItPartialOnlyIfTheBaseIsIncomplete) {
+  create("carts", {"leaderless"});
+  take_base();
+  const auto of_complete = at(confirm());
+  EXPECT_THAT(of_complete.warnings, ElementsAre(StartsWith("keyspace 'carts' is leaderless")));
+  EXPECT_FALSE(of_complete.is_partial);
+
+  base_warning = "keyspace 'carts' may lack writes";
+  take_base();
+  const auto of_incomplete = at(confirm());
+  EXPECT_THAT(of_incomplete.warnings, ElementsAre(base_warning, HasSubstr("is leaderless")));
+  EXPECT_TRUE(of_incomplete.is_partial);
+  EXPECT_THAT(at(now, "main").warnings, IsEmpty());
+}
+
+TEST_F(Replay, AnImportIsUnfinishedOnlyIfItWasAtThatTime) {
+  const auto id = create("db1").id;
+  set_importing(id, true);
+  take_base();
+  const auto during = confirm();
+  set_importing(id, false);
+  const auto finished = at(confirm());
+  const auto unfinished = at(during);
+  ASSERT_EQ(finished.error + unfinished.error, "");
+  EXPECT_FALSE(finished.header.keyspaces.keyspaces.back().importing);
+  EXPECT_TRUE(unfinished.header.keyspaces.keyspaces.back().importing);
+}
+
+TEST_F(Replay, TheTimeJustBeforeADropNamesTheLastUsableOne) {
+  const auto other = create("db1");
+  take_base();
+  write(other.first_partition, {set("k", "v")});
+  const auto last = confirm();
+  drop(other);
+  confirm();
+  EXPECT_THAT(at(last + 1).error,
+              HasSubstr("'db1' was dropped. The nearest usable times are " + time_text(last)));
+  EXPECT_EQ(at(last).get(other.first_partition, "k"), "v");
 }
 
 TEST_F(Replay, OneKeyspaceIgnoresTheHolesOfOthers) {
@@ -375,10 +420,11 @@ TEST_F(Replay, AFlushIsListedOnceWithItsEarliestTime) {
   const auto last = confirm();
   drop(other);
   confirm();
-  EXPECT_THAT(events(), UnorderedElementsAre(event(start, "base 1"),
-                                             event(of_main, "flush of keyspace 'main'"),
-                                             event(of_all, "flush of all databases"),
-                                             event(last, "keyspace 'db1' was dropped")));
+  EXPECT_THAT(events(),
+              UnorderedElementsAre(
+                  event(start, "base 1"), event(of_main, "flush of keyspace 'main'"),
+                  event(of_all, "flush of all databases"),
+                  event(last, "keyspace 'db1' was dropped; this is its last usable time")));
   EXPECT_EQ(at(of_main).get(kSecond, "k"), "v");
 }
 

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -139,9 +140,18 @@ class TestRecording {
         encoder.add(node::BackupRecords{keyspace.first_partition, 0, ""}, file);
       }
     }
+    if (!base_warning.empty()) {
+      encoder.add(node::BackupWarning{base_warning}, file);
+    }
     encoder.add(node::BackupEnd{}, file);
     std::ofstream(base_path(directory, number)) << file;
     return now = now + 1;
+  }
+
+  void set_importing(KeyspaceId id, bool importing) {
+    std::ranges::find(table.keyspaces, id, &Keyspace::id)->importing = importing;
+    now = now + 10;
+    record_table();
   }
 
   void sync() { EXPECT_TRUE(log->sync()); }
@@ -162,6 +172,7 @@ class TestRecording {
   std::map<PartitionId, Replica> replicas;  // also those of dropped keyspaces
   std::optional<LogWriter> log;
   std::uint64_t number = 0;
+  std::string base_warning;
 
  private:
   void record_table() {

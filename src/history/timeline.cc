@@ -106,7 +106,9 @@ class OverviewBuilder {
   Result<void> add_events(const Segment& segment, const Keyspace& keyspace) {
     if (segment.dropped_at(keyspace) != kEndOfTime) {
       if (const auto last = segment.confirmed(keyspace); last >= segment.start && last < limit_) {
-        overview_.events.push_back({last, fmt::format("keyspace '{}' was dropped", keyspace.name)});
+        overview_.events.push_back(
+            {last, fmt::format("keyspace '{}' was dropped; this is its last usable time",
+                               keyspace.name)});
       }
     }
     Result<void> found;

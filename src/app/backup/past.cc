@@ -142,13 +142,24 @@ void announce_replay(const history::Timeline& timeline, const history::ReplayPla
   if (!plan.hole.empty()) {
     complain(kOk, "warning: no later time is usable: " + plan.hole);
   }
+  const auto& segment = plan.segment;
+  for (const auto& keyspace : segment.header.keyspaces.keyspaces) {
+    if (segment.is_selected(keyspace) && segment.dropped_at(keyspace) <= plan.time) {
+      const auto last = segment.confirmed(keyspace);
+      complain(
+          kOk,
+          fmt::format(
+              "note: keyspace '{}' is omitted, because it was dropped{}", keyspace.name,
+              last < segment.start ? "" : ". Its last usable time is " + history::time_text(last)));
+    }
+  }
   fmt::print(stderr, "Replaying up to {}, from base {} of {}\n", history::time_text(plan.time),
-             plan.segment.number, history::time_text(plan.segment.start));
+             segment.number, history::time_text(segment.start));
 }
 
 // A frame is written only after its check, so a pipe never gets the end of a backup that fails.
-Result<void> write_replay(const history::ReplayPlan& plan, OutputFile& file, BackupInput& output,
-                          StatusLine& status) {
+Result<history::ReplayOutcome> write_replay(const history::ReplayPlan& plan, OutputFile& file,
+                                            BackupInput& output, StatusLine& status) {
   node::BackupEncoder encoder;
   node::BackupChecker checker(node::BackupChecker::Streaming{});
   std::uint64_t written = 0;
@@ -177,7 +188,7 @@ Result<void> write_replay(const history::ReplayPlan& plan, OutputFile& file, Bac
       [&] { return history::replay(plan, {scratch.store(), budget, on_progress}, on_frame); });
 }
 
-Result<void> replay_to_file(const ReplayFlags& flags, BackupInput& output) {
+Result<history::ReplayOutcome> replay_to_file(const ReplayFlags& flags, BackupInput& output) {
   if (flags.at.empty() || flags.out.empty()) {
     return fail(ErrorCode::kConfig, "--from needs --at TIME and --out FILE");
   }
@@ -198,7 +209,9 @@ Result<void> replay_to_file(const ReplayFlags& flags, BackupInput& output) {
         announce_replay(*timeline, plan);
         return write_replay(plan, file, output, status);
       })
-      .and_then([&] { return file.commit(); });
+      .and_then([&](history::ReplayOutcome outcome) {
+        return file.commit().transform([outcome] { return outcome; });
+      });
 }
 
 }  // namespace
@@ -225,11 +238,12 @@ int list_history(const std::string& dir) {
 int replay_history(const ReplayFlags& flags) {
   const MemoryGuard guard(flags.from, {.exit_code = kFailed, .sets_limit = false});
   BackupInput output;
-  if (const auto made = replay_to_file(flags, output); !made) {
+  const auto made = replay_to_file(flags, output);
+  if (!made) {
     return complain(backup_exit_code(made.error()), "no backup was made: " + made.error().detail);
   }
   output.print_warnings();
-  if (!output.is_complete()) {
+  if (made->is_partial) {
     return complain(kFailed,
                     "the backup is incomplete, but exact for all other keyspaces. "
                     "`kvorum restore` and `kvorum import` accept it: " +
