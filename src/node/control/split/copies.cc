@@ -96,7 +96,7 @@ void SplitCopies::advance(Parent& parent, bool may_begin, Output& out) {
     status = fail(ErrorCode::kDiskFull, "disk space is low");
   } else if (parent.copy != nullptr) {
     status = parent.copy->drain(*partition, out);
-  } else if (may_begin && !partition->integrity().quarantined()) {
+  } else if (may_begin && ReplicaCopy::can_copy(*partition)) {
     parent.copy = std::make_unique<ReplicaCopy>(deps_.runtime, parent.division, *partition);
   }
   if (!status) {
@@ -121,7 +121,9 @@ void SplitCopies::discard_copy(Parent& parent) {
 // A copy writes nothing before its first checkpoint is written, so this batch precedes its records.
 void SplitCopies::persist(store::Batch& batch) {
   for (const auto child : std::exchange(dropped_, {})) {
-    batch.operations.emplace_back(store::DropPartition{child});
+    if (deps_.metadata.keyspace_of(child) == nullptr) {  // or else it is a partition by now
+      batch.operations.emplace_back(store::DropPartition{child});
+    }
   }
   if (std::exchange(has_new_children_, false)) {
     Bytes ids;

@@ -33,10 +33,13 @@ std::vector<std::shared_ptr<StoreReader>> ReplicaCopy::stop(Partition* parent) {
   return {std::move(copier_), std::move(scan_)};
 }
 
+bool ReplicaCopy::can_copy(const Partition& parent) {
+  return !parent.integrity().quarantined() && !parent.is_replacing_state();
+}
+
 // A flush, a snapshot and a repair all end the child digests.
 bool ReplicaCopy::is_outdated(const Partition& parent) const {
-  return has_moved_collection_ || parent.checkpointer().mirror() != this ||
-         parent.integrity().quarantined() ||
+  return has_moved_collection_ || parent.checkpointer().mirror() != this || !can_copy(parent) ||
          ((next_ || mirrored_) && parent.machine().child_digests() == nullptr);
 }
 
@@ -62,11 +65,14 @@ Result<void> ReplicaCopy::drain(Partition& parent, Output& out) {
   if (has_job() || !status_) {
     return status_;
   }
+  if (std::exchange(has_turn_, false)) {
+    parent.wake();
+  }
   if (auto batch = copier_ ? copier_->take_batch() : store::Batch(); !batch.empty()) {
     write(std::move(batch), out);
     return {};
   }
-  advance_checkpoint(parent);
+  const bool has_caught_up = advance_checkpoint(parent);
   if (!copier_) {
     return {};
   }
@@ -74,6 +80,7 @@ Result<void> ReplicaCopy::drain(Partition& parent, Output& out) {
     read(copier_, kMirrorStepBytes, out);
   } else if (!copier_->has_copied_all()) {
     read_paced(copier_, out);
+    has_turn_ = has_caught_up && has_job();
   } else if (state_ == CopyState::kCopying) {
     begin_scan();
     read(scan_, Pacer::kSmallChunkBytes, out);  // at once, before the children change
@@ -96,9 +103,9 @@ void ReplicaCopy::request_checkpoint(Partition& parent) {
   }
 }
 
-void ReplicaCopy::advance_checkpoint(Partition& parent) {
+bool ReplicaCopy::advance_checkpoint(Partition& parent) {
   if (!next_ || !next_->is_written) {
-    return;
+    return false;
   }
   const auto& digests = next_->digests;
   if (!copier_) {
@@ -106,11 +113,13 @@ void ReplicaCopy::advance_checkpoint(Partition& parent) {
   } else if (next_->records != nullptr) {
     copier_->mirror(std::exchange(next_->records, nullptr), digests.applied);
   }
-  if (!copier_->is_mirroring()) {
-    mirrored_ = std::exchange(next_, std::nullopt);
-    step_timer_.set(runtime_.now().mono);
-    parent.wake();
+  if (copier_->is_mirroring()) {
+    return false;
   }
+  mirrored_ = std::exchange(next_, std::nullopt);
+  step_timer_.set(runtime_.now().mono);
+  parent.wake();
+  return true;
 }
 
 void ReplicaCopy::begin_scan() {

@@ -26,6 +26,9 @@ class ReplicaCopy final : public CheckpointMirror {
  public:
   static constexpr Duration kCheckpointInterval = 200ms;  // once it is ready
 
+  // Not while a snapshot or a repair is about to replace its records.
+  static bool can_copy(const Partition& parent);
+
   // The children must have no records when the parent's next checkpoint is written.
   ReplicaCopy(Runtime& runtime, const kv::Division& division, Partition& parent);
   // Must precede its destruction while the node runs. `parent` is null if it has been closed.
@@ -47,7 +50,7 @@ class ReplicaCopy final : public CheckpointMirror {
   void on_checkpoint_begun(kv::Machine& machine, const CheckpointDigests& digests,
                            std::shared_ptr<const store::Checkpoint> records) override;
   void on_checkpoint_written() override;
-  bool is_behind() const override { return next_ && next_->is_written; }
+  bool is_behind() const override { return has_turn_ || (next_ && next_->is_written); }
 
  private:
   struct ParentCheckpoint {
@@ -59,7 +62,8 @@ class ReplicaCopy final : public CheckpointMirror {
 
   bool has_job() const { return reading_ != nullptr || writing_ != nullptr; }
   void request_checkpoint(Partition& parent);
-  void advance_checkpoint(Partition& parent);
+  // Returns whether the children have just caught up with a checkpoint.
+  bool advance_checkpoint(Partition& parent);
   void begin_scan();
   void finish_scan();
   void read(std::shared_ptr<StoreReader> reader, std::size_t max_bytes, Output& out);
@@ -71,6 +75,8 @@ class ReplicaCopy final : public CheckpointMirror {
   CopyState state_ = CopyState::kCopying;
   Result<void> status_;
   bool has_moved_collection_ = false;
+  // The first step after a checkpoint delays the next one, or these could overtake every step.
+  bool has_turn_ = false;
   std::optional<ParentCheckpoint> next_;
   std::optional<ParentCheckpoint> mirrored_;  // the children have it, as far as they are copied
   std::shared_ptr<ChildCopier> copier_;       // from the first checkpoint on

@@ -103,6 +103,8 @@ class Partition {
   const kv::Machine& machine() const { return *state_.machine; }
   // Long work is suspended in the middle of a command: the keys may not be read.
   bool is_locked() const { return machine().is_locked(); }
+  // The disk has another state than the memory, or is about to.
+  bool is_replacing_state() const { return snapshots_.is_installing() || loader_.has_value(); }
   const LogClock& clock() const { return group_.clock(); }
   // Whether any key or field has a TTL, as of the last drain().
   bool has_deadlines() const { return has_deadlines_; }
@@ -230,8 +232,6 @@ class Partition {
   bool has_key_due_by(Instant time) const;
   // Keys expire by log time, which only an entry advances.
   void propose_expiry(Now now);
-  // The disk has another state than the memory, or is about to.
-  bool is_replacing_state() const { return snapshots_.is_installing() || loader_.has_value(); }
   bool accepts_entries() const;
   // From a finished snapshot or repair.
   void install_new_state(Output& out, store::Batch& batch);

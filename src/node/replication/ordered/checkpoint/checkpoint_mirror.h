@@ -17,7 +17,7 @@ class CheckpointMirror {
   // previous checkpoint was never written, this one includes it.
   virtual void on_checkpoint_begun(kv::Machine& machine, const CheckpointDigests& digests,
                                    std::shared_ptr<const store::Checkpoint> records) = 0;
-  // Also for one that a snapshot has abandoned. The machine is then replaced.
+  // Also for one that a snapshot has abandoned, which may lack its records.
   virtual void on_checkpoint_written() = 0;
   // While it is, no checkpoint begins. The mirror must wake the partition afterwards.
   virtual bool is_behind() const = 0;
