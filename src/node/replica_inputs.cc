@@ -196,6 +196,7 @@ void Replica::step(const Query& query, Now now) {
 
 void Replica::step(Answer answer, Now now) {
   runtime_.set_now(now);
+  history_.on_answer(answer);
   if (const auto conn = cluster_.queries.answered(std::move(answer))) {
     runtime_.wake(*conn);
   }

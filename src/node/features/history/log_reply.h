@@ -7,7 +7,8 @@
 //   KV.BACKUP FORGET        deletes that time. The reply is OK
 //
 // All may be repeated, and fail with -REFUSED below kLogReadsSince. LOG fails with -NOLEADER if
-// the node cannot reach a majority of group 0.
+// the node cannot reach a majority of group 0. Its reply comes about 500 ms after the first piece
+// is ready at the latest, unless another partition took longer to deliver for the previous request.
 #pragma once
 
 #include <cstddef>
@@ -98,7 +99,7 @@ struct LogReply {
     field(self.cluster, self.bootstrap_id, self.cluster_version, self.time);
     field.converted(
         self.keyspaces, [](const KeyspaceTable& table) { return encode(table); }, decode_keyspaces);
-    field(self.pieces);
+    field.rest(self.pieces);  // so that a node can append them without copying
   }
 };
 

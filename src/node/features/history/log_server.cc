@@ -11,6 +11,10 @@ namespace {
 
 // Of the request timeout, so that the follower's node can still ask two other replicas.
 constexpr int kReadIndexTimeoutDivisor = 3;
+// How long a query waits for other rounds after its first.
+constexpr Duration kOtherRoundsDelay = 100ms;
+// Of an encoded piece, with its id and length but without its entries: eleven varints and flags.
+constexpr std::size_t kMaxPieceFramingBytes = 128;
 
 LogPiece failed_piece(LogPiece::Status status) { return {status, {}, {}, {}}; }
 
@@ -34,7 +38,7 @@ Partition* LogServer::usable_replica(PartitionId id) const {
 
 void LogServer::on_message(const Query& query, const LogQuery& message) {
   Answer answer{query.to, query.from, query.id, std::nullopt, {}};
-  if (jobs_.size() >= kMaxQueries) {
+  if (jobs_.size() + (current_ ? 1 : 0) >= kMaxQueries) {
     answer.refused = ErrorCode::kBusy;
     return send(std::move(answer));
   }
@@ -45,12 +49,13 @@ void LogServer::on_message(const Query& query, const LogQuery& message) {
   for (const auto& [id, after] : message.request.after) {
     auto* const partition = usable_replica(id);
     if (partition == nullptr || !partition->raft().leader() || !partition->clock().runs()) {
+      job.done.push_back(Read{id, after});
       continue;
     }
     Read read{id, after, partition->read_index().request(ConnId(), now.mono)};
     read.confirmation.time =
         partition->machine().clock_offset().to_system(partition->log_now(now).wall);
-    job.reads.push_back(read);
+    job.unconfirmed.push_back(std::move(read));
   }
   jobs_.push_back(std::move(job));
 }
@@ -61,120 +66,160 @@ void LogServer::on_loaded(raft::Loaded loaded) {
 }
 
 void LogServer::drain(Output& out) {
-  if (jobs_.empty() || is_loading_) {
+  if (!current_ && !jobs_.empty()) {
+    begin_job();
+  }
+  if (!current_ || is_loading_) {
     return;
   }
-  auto& job = jobs_.front();
-  auto& pacer = runtime_.pacer();
-  const auto now = runtime_.now().mono;
-  if (!job.has_begun) {
-    if (const auto ready_at = pacer.ready_at(Pacer::kLog); now < ready_at) {
-      return wake_.set(ready_at);
-    }
-    job.has_begun = true;
-    job.max_bytes = pacer.chunk_bytes(Pacer::kLog, job.max_bytes);
-  }
-  for (; !job.reads.empty(); job.reads.pop_front()) {
-    auto& read = job.reads.front();
-    auto piece = advance(job, read, out);
+  auto& job = *current_;
+  for (; !job.to_load.empty(); job.to_load.pop_front()) {
+    auto& read = job.to_load.front();
+    const bool is_done = advance(job, read, out);
     loaded_.reset();
-    if (!piece) {
-      return wake_.set(is_loading_ ? Instant::max() : job.deadline);
+    if (!is_done) {
+      return;
     }
-    job.bytes += piece->entries.size();
-    job.result.pieces.emplace(read.id, std::move(*piece));
+    job.bytes += read.bytes;
+    job.done.push_back(std::move(read));
   }
-  pacer.on_chunk(Pacer::kLog, job.bytes, now);
-  job.answer.reply = encode_message(job.result);
+  const auto now = runtime_.now().mono;
+  runtime_.pacer().on_chunk(Pacer::kLog, job.bytes, now);
+  job.answer.reply = encode_answer(job);
   job.answer.is_page = true;
   send(std::move(job.answer));
-  jobs_.pop_front();
+  current_.reset();
   wake_.set(jobs_.empty() ? Instant::max() : now);
 }
 
-std::optional<LogPiece> LogServer::advance(Job& job, Read& read, Output& out) {
-  using enum Read::Step;
-  auto* const partition = usable_replica(read.id);
-  if (partition == nullptr) {
-    return failed_piece(LogPiece::Status::kUnavailable);
-  }
-  if (read.step == kConfirm) {
-    if (auto piece = confirm(job, read, *partition); piece || read.step == kConfirm) {
-      return piece;
+void LogServer::begin_job() {
+  const auto& pacer = runtime_.pacer();
+  const auto now = runtime_.now().mono;
+  auto next = Instant::max();
+  for (auto job = jobs_.begin(); job != jobs_.end(); ++job) {
+    take_confirmed(*job);
+    const auto begins_at =
+        std::max(job->unconfirmed.empty() ? now : job->deadline, pacer.ready_at(Pacer::kLog));
+    if (begins_at > now) {
+      next = std::min(next, begins_at);
+      continue;
     }
-  }
-  if (const auto after = read.after.value_or(LogCursor());
-      read.step == kVerifyCursor && after.index) {
-    // Of an entry that is truncated, copy() compares the term.
-    const auto own = load(*partition, {Pacer::kLog, after.index.prev(), after.index, 1}, out);
-    if (!own) {
-      return std::nullopt;
+    if (!job->has_confirmed) {
+      job->done.append_range(job->unconfirmed);  // as unavailable
     }
-    if (!own->entries.empty() && !is_entry_of(after, own->entries.front())) {
-      return failed_piece(LogPiece::Status::kDiverged);
-    }
+    job->max_bytes = pacer.chunk_bytes(Pacer::kLog, job->max_bytes);
+    current_ = std::move(*job);
+    jobs_.erase(job);
+    return wake_.cancel();
   }
-  read.step = kCopy;
-  return copy(job, read, *partition, out);
+  wake_.set(next);
 }
 
-// Returns a piece if the log need not be read, and otherwise moves on to the next step.
-std::optional<LogPiece> LogServer::confirm(const Job& job, Read& read, Partition& partition) {
-  if (partition.read_index().confirmed() < read.round && !KVORUM_MUTANT(kLogWithoutReadIndex)) {
-    return runtime_.now().mono < job.deadline
-               ? std::nullopt
-               : std::optional(failed_piece(LogPiece::Status::kUnavailable));
+void LogServer::take_confirmed(Job& job) {
+  for (auto& read : std::exchange(job.unconfirmed, {})) {
+    auto* const partition = usable_replica(read.id);
+    if (partition == nullptr) {
+      job.done.push_back(std::move(read));
+    } else if (partition->read_index().confirmed() < read.round &&
+               !KVORUM_MUTANT(kLogWithoutReadIndex)) {
+      job.unconfirmed.push_back(std::move(read));
+    } else {
+      job.has_confirmed = true;
+      job.deadline = std::min(job.deadline, runtime_.now().mono + kOtherRoundsDelay);
+      confirm(read, *partition) ? job.done.push_back(std::move(read))
+                                : job.to_load.push_back(std::move(read));
+    }
   }
+}
+
+bool LogServer::confirm(Read& read, const Partition& partition) {
   const auto state = partition.machine().summary();
   read.confirmation = {state.applied, read.confirmation.time, state.digest, state.size};
   const LogCursor end{state.applied, state.term, state.log_time};
   if (!read.after || *read.after == end) {
-    return LogPiece{LogPiece::Status::kOk, {}, end, read.confirmation};
+    read.piece = {LogPiece::Status::kOk, {}, end, read.confirmation};
+    return true;
   }
   // The follower's entry was committed before the round began, so the round covers it.
   if (read.after->index > end.index ||
       (read.after->index == end.index && read.after->term != end.term)) {
-    return failed_piece(LogPiece::Status::kDiverged);
+    read.piece = failed_piece(LogPiece::Status::kDiverged);
+    return true;
   }
-  read.step = Read::Step::kVerifyCursor;
-  return std::nullopt;
+  return false;
 }
 
-std::optional<LogPiece> LogServer::copy(const Job& job, const Read& read,
-                                        const Partition& partition, Output& out) {
-  LogPiece piece{LogPiece::Status::kOk, {}, read.after.value_or(LogCursor()), std::nullopt};
+bool LogServer::advance(const Job& job, Read& read, Output& out) {
+  const auto* const partition = usable_replica(read.id);
+  if (partition == nullptr) {
+    return true;
+  }
+  if (const auto after = read.after.value_or(LogCursor());
+      !read.is_cursor_verified && after.index) {
+    // Of an entry that is truncated, take_entries() compares the term.
+    const auto own = load(*partition, {Pacer::kLog, after.index.prev(), after.index, 1}, out);
+    if (!own) {
+      return false;
+    }
+    if (!own->entries.empty() && !is_entry_of(after, own->entries.front())) {
+      read.piece = failed_piece(LogPiece::Status::kDiverged);
+      return true;
+    }
+  }
+  read.is_cursor_verified = true;
+  return take_entries(job, read, *partition, out);
+}
+
+bool LogServer::take_entries(const Job& job, Read& read, const Partition& partition, Output& out) {
+  auto last = read.after.value_or(LogCursor());
   const auto end =
       KVORUM_MUTANT(kServeUnapplied) ? partition.raft().last_index() : read.confirmation.index;
-  if (piece.last.index < end && (job.bytes == 0 || job.bytes < job.max_bytes)) {
-    const auto share = (job.max_bytes - job.bytes) / job.reads.size();
-    const auto loaded = load(partition, {Pacer::kLog, piece.last.index, end, share}, out);
+  if (last.index < end && (job.bytes == 0 || job.bytes < job.max_bytes)) {
+    const auto share = (job.max_bytes - job.bytes) / job.to_load.size();
+    auto loaded = load(partition, {Pacer::kLog, last.index, end, share}, out);
     if (!loaded) {
-      return std::nullopt;
+      return false;
     }
-    if (loaded->entries.empty()) {
-      return failed_piece(LogPiece::Status::kTruncated);
+    if (loaded->entries.empty() || loaded->prev_term != last.term) {
+      read.piece = failed_piece(loaded->entries.empty() ? LogPiece::Status::kTruncated
+                                                        : LogPiece::Status::kDiverged);
+      return true;
     }
-    if (loaded->prev_term != piece.last.term) {
-      return failed_piece(LogPiece::Status::kDiverged);
-    }
-    std::size_t bytes = 0;
-    for (const auto& entry : loaded->entries) {
-      bytes += entry.byte_size();
-    }
-    piece.entries.reserve(bytes);
-    for (const auto& entry : loaded->entries) {
-      encode(entry, piece.entries);
-    }
-    const auto& last = loaded->entries.back();
-    piece.last = {last.index, last.term, last.stamp};
-  }
-  if (piece.last.index == end) {
-    piece.confirmation = read.confirmation;
-    if (KVORUM_MUTANT(kLateLogDigest)) {
-      piece.confirmation->digest = partition.machine().digest();
+    read.entries = std::move(loaded->entries);
+    for (const auto& entry : read.entries) {
+      read.bytes += entry.byte_size();
+      last = {entry.index, entry.term, entry.stamp};
     }
   }
-  return piece;
+  if (KVORUM_MUTANT(kLateLogDigest)) {
+    read.confirmation.digest = partition.machine().digest();
+  }
+  read.piece = {LogPiece::Status::kOk,
+                {},
+                last,
+                last.index == end ? std::optional(read.confirmation) : std::nullopt};
+  return true;
+}
+
+// A LogAnswer, for which each entry is copied only once.
+Bytes LogServer::encode_answer(const Job& job) {
+  Bytes answer;
+  answer.reserve(job.bytes + (job.done.size() + 1) * kMaxPieceFramingBytes);
+  FieldEncoder field(answer);
+  field(job.done.size());
+  for (const auto& read : job.done) {
+    Bytes head;
+    Bytes tail;
+    FieldEncoder{head}(read.piece.status, read.bytes);
+    FieldEncoder{tail}(read.piece.last, read.piece.confirmation);
+    field(read.id, head.size() + read.bytes + tail.size());
+    answer += head;
+    for (const auto& entry : read.entries) {
+      encode(entry, answer);
+    }
+    answer += tail;
+  }
+  return answer;
 }
 
 std::optional<raft::Loaded> LogServer::load(const Partition& partition, raft::LoadRequest request,
@@ -198,10 +243,10 @@ std::optional<raft::Loaded> LogServer::load(const Partition& partition, raft::Lo
 
 void LogServer::send(Answer answer) {
   if (answer.to != runtime_.self()) {
-    queries_.reply(std::move(answer));
-  } else if (const auto conn = queries_.answered(std::move(answer))) {
-    runtime_.wake(*conn);
+    return queries_.reply(std::move(answer));
   }
+  slow_.on_answer(answer);
+  queries_.answered(std::move(answer));
 }
 
 }  // namespace kvorum::node

@@ -12,6 +12,7 @@
 #include "node/base/cluster/queries.h"
 #include "node/base/runtime.h"
 #include "node/features/history/log_reply.h"
+#include "node/features/history/slow_partitions.h"
 #include "node/replication/ordered/partitions.h"
 
 namespace kvorum::node {
@@ -25,20 +26,25 @@ struct LogQuery {
   static void each_field(auto& self, auto& field) { field(self.max_bytes, self.request); }
 };
 
+// It omits the partitions whose ReadIndex takes much longer than that of the others. The asker
+// repeats its query for those.
 struct LogAnswer {
-  std::map<PartitionId, LogPiece> pieces;
+  std::map<PartitionId, ByteView> pieces;  // each is an encoded LogPiece
 
+  static LogPiece::Status status_of(ByteView piece) {
+    return static_cast<LogPiece::Status>(Reader(piece).varint());
+  }
   static void each_field(auto& self, auto& field) { field(self.pieces); }
 };
 
-// Serves one query at a time, and one of its partitions at a time, so at most one disk read is in
-// progress. Only their ReadIndex rounds run in parallel.
+// The ReadIndex rounds of all queries run in parallel. The logs are then read for one query at a
+// time, and one of its partitions at a time, so at most one disk read is in progress.
 class LogServer {
  public:
   static constexpr std::size_t kMaxQueries = 8;  // further ones are refused
 
-  LogServer(Runtime& runtime, Queries& queries, const Partitions& partitions)
-      : runtime_(runtime), queries_(queries), partitions_(partitions) {}
+  LogServer(Runtime& runtime, Queries& queries, const Partitions& partitions, SlowPartitions& slow)
+      : runtime_(runtime), queries_(queries), partitions_(partitions), slow_(slow) {}
 
   void on_message(const Query& query, const LogQuery& message);
   void on_loaded(raft::Loaded loaded);
@@ -46,31 +52,36 @@ class LogServer {
 
  private:
   struct Read {
-    enum class Step : std::uint8_t { kConfirm, kVerifyCursor, kCopy };
-
     PartitionId id;
     std::optional<LogCursor> after;
     std::uint64_t round = 0;  // of ReadIndex
     LogConfirmation confirmation = {};
-    Step step = Step::kConfirm;
+    bool is_cursor_verified = false;
+    LogPiece piece = {};              // without its entries
+    std::vector<Entry> entries = {};  // they share their payloads with the log
+    std::size_t bytes = 0;            // of those
   };
   struct Job {
     Answer answer;
     Instant deadline;  // of the ReadIndex rounds
     std::size_t max_bytes = 0;
     std::size_t bytes = 0;
-    bool has_begun = false;
-    std::deque<Read> reads = {};
-    LogAnswer result = {};
+    bool has_confirmed = false;  // any round
+    std::vector<Read> unconfirmed = {};
+    std::deque<Read> to_load = {};
+    std::vector<Read> done = {};
   };
 
   // Null unless the replica can be expected to confirm a round soon.
   Partition* usable_replica(PartitionId id) const;
-  // These return nothing while they wait.
-  std::optional<LogPiece> advance(Job& job, Read& read, Output& out);
-  std::optional<LogPiece> confirm(const Job& job, Read& read, Partition& partition);
-  std::optional<LogPiece> copy(const Job& job, const Read& read, const Partition& partition,
-                               Output& out);
+  // Moves the first job that need not wait any longer to `current_`, or else sets the timer.
+  void begin_job();
+  void take_confirmed(Job& job);
+  // These three return whether the read is done.
+  static bool confirm(Read& read, const Partition& partition);
+  bool advance(const Job& job, Read& read, Output& out);
+  bool take_entries(const Job& job, Read& read, const Partition& partition, Output& out);
+  static Bytes encode_answer(const Job& job);
   // From memory, or else from the disk. It has no entries if the log is truncated there.
   std::optional<raft::Loaded> load(const Partition& partition, raft::LoadRequest request,
                                    Output& out);
@@ -79,7 +90,9 @@ class LogServer {
   Runtime& runtime_;
   Queries& queries_;
   const Partitions& partitions_;
-  std::deque<Job> jobs_;
+  SlowPartitions& slow_;
+  std::vector<Job> jobs_;
+  std::optional<Job> current_;
   bool is_loading_ = false;
   std::optional<raft::Loaded> loaded_;
   Timer wake_{runtime_.timers()};

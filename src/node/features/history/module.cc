@@ -51,7 +51,7 @@ Result<RequestPtr> HistoryModule::make_request(Args args) {
   deps_.runtime.pacer().discount_request();
   return std::make_unique<FollowerRequest>(
       FollowerRequest::Deps{deps_.runtime, deps_.sessions, deps_.cluster, deps_.partitions,
-                            deps_.groups, server_},
+                            deps_.groups, server_, slow_},
       *request);
 }
 

@@ -28,10 +28,12 @@ class HistoryModule {
   // since the clock may be stepped.
   void update_kept_log();
   LogServer& server() { return server_; }
+  void on_answer(const Answer& answer) { slow_.on_answer(answer); }
 
  private:
   Deps deps_;
-  LogServer server_{deps_.runtime, deps_.cluster.queries, deps_.partitions};
+  SlowPartitions slow_{deps_.runtime};
+  LogServer server_{deps_.runtime, deps_.cluster.queries, deps_.partitions, slow_};
 };
 
 }  // namespace kvorum::node

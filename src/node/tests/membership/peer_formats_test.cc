@@ -211,7 +211,8 @@ std::vector<Golden> backup_messages() {
   return {
       {LogQuery{300, {{{PartitionId(2), cursor}, {PartitionId(6), std::nullopt}}}},
        "88ac020202010304050600"},
-      {LogAnswer{{{PartitionId(2), piece}}}, "01020001650304050103060708"},
+      {piece, "0001650304050103060708"},
+      {LogAnswer{{{PartitionId(2), ByteView("piece")}}}, "0102057069656365"},
       {BackupMessage{BackupMessage::Type::kStream, {}, UINT64_MAX - 5, "body"},
        "6c00100b0104626f6479"},
       {PageRequest{{}, 0x8000000000000001}, "6c0002fdffffffffffffffff010100"},

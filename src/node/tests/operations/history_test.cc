@@ -193,6 +193,52 @@ TEST_F(FollowedLog, AnIsolatedReplicaConfirmsNothing) {
   EXPECT_TRUE(pieces[PartitionId(2)].confirmation);
 }
 
+TEST_F(FollowedLog, AStuckPartitionDoesNotHoldUpTheOthers) {
+  start(3);
+  for (const auto id : nodes) {
+    cluster->deaf.emplace(NodeId(id), kFirst);
+  }
+  const auto at = leader(1);
+  for (int round = 0; round < 10; ++round) {
+    const auto before = cluster->now().mono;
+    auto pieces = decode_reply(ask_log(at, {{{kFirst, {}}, {PartitionId(2), {}}}})).pieces;
+    EXPECT_LT((cluster->now().mono - before) / 1ms, 600) << round;
+    EXPECT_EQ(pieces[kFirst].status, kUnavailable) << round;
+    EXPECT_TRUE(pieces[PartitionId(2)].confirmation) << round;
+  }
+}
+
+TEST_F(FollowedLog, ASlowPartitionIsWaitedForFromTheNextRequestOn) {
+  start(4);
+  place();
+  const auto at = outsider(1);
+  LogRequest request;
+  for (std::uint32_t id = 1; id <= kPartitions; ++id) {
+    request.after.emplace(PartitionId(id), std::nullopt);
+  }
+  // Only the queries for the log are slow, so the leaders stay.
+  std::vector<Query> held;
+  cluster->intercept = [&](const Query& query) {
+    const bool is_held = decode_message<LogQuery>(query.command).has_value();
+    if (is_held) {
+      held.push_back(query);
+    }
+    return is_held;
+  };
+  for (const auto expected : {kUnavailable, kOk, kOk}) {
+    const auto conn = cluster->connect(at);
+    cluster->send(at, conn, {"KV.BACKUP", "LOG", encode_message(request)});
+    cluster->run_for(700ms);
+    for (const auto& query : std::exchange(held, {})) {
+      cluster->node(query.to.value()).node->step(query, cluster->now());
+    }
+    cluster->run_for(300ms);
+    ASSERT_EQ(cluster->replies(at, conn).size(), 1U);
+    EXPECT_EQ(decode_reply(cluster->replies(at, conn).front()).pieces[kFirst].status, expected);
+  }
+  cluster->intercept = {};
+}
+
 TEST_F(FollowedLog, AnotherReplicaConfirmsWhatTheNodesOwnHasMissed) {
   start(3, [](Options& options) { options.main.partitions = 1; });
   const auto behind = leader(1) % 3 + 1;
@@ -340,17 +386,20 @@ TEST_F(FollowedLog, NeedsThePermissionsOfABackup) {
   start(3);
   ASSERT_EQ(cluster->ask(1, "ACL SETUSER app on >secret ~* +@all -@admin"), "OK");
   ASSERT_EQ(cluster->ask(1, "ACL SETUSER keeper on >secret +kv.backup"), "OK");
+  ASSERT_EQ(cluster->ask(1, "ACL SETUSER tenant on >secret ~* +@all db=0"), "OK");
   const std::vector<std::vector<std::string>> commands = {
       {"KV.BACKUP", "LOG", encode_message(LogRequest())},
       {"KV.BACKUP", "CONFIRM", "1"},
       {"KV.BACKUP", "FORGET"}};
-  for (const std::string user : {"app", "keeper"}) {
-    const auto conn = cluster->connect(2);
-    ASSERT_EQ(call(2, {"AUTH", user, "secret"}, conn), "OK");
-    for (const auto& command : commands) {
-      const auto reply = call(2, command, conn);
-      EXPECT_EQ(reply.starts_with("-NOPERM"), user == "app") << reply;
-      EXPECT_EQ(reply.starts_with('-'), user == "app") << reply;
+  for (const auto door : {Door::kLogin, Door::kCluster}) {
+    for (const std::string user : {"app", "tenant", "keeper"}) {
+      const auto conn = cluster->connect(2, door);
+      ASSERT_EQ(call(2, {"AUTH", user, "secret"}, conn), "OK");
+      for (const auto& command : commands) {
+        const auto reply = call(2, command, conn);
+        EXPECT_EQ(reply.starts_with("-NOPERM"), user != "keeper") << user << reply;
+        EXPECT_EQ(reply.starts_with('-'), user != "keeper") << user << reply;
+      }
     }
   }
 }
