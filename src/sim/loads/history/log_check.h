@@ -2,8 +2,7 @@
 //
 // Invariants:
 // - A follower gets exactly the committed entries after its cursor, in order.
-// - A confirmation has the digest and the number of keys of its index, which is not inside a
-// series.
+// - A confirmation has the digest and key count of its index, which is not inside a series.
 // - It covers every entry that a node had applied, and so may have acknowledged, when the request
 //   was sent. With accurate clocks, it also covers those that were applied before its own time.
 #pragma once
