@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/short_bytes.h"
 #include "commands/commands.h"
 
 namespace kvorum::node {
@@ -56,7 +57,7 @@ Brief::Brief(const CommandSpec& command, Args args)
     const bool secret = command.handler == Handler::kAuth || command.handler == Handler::kHello;
     const auto shown = secret ? kRedacted : args[1];
     bytes = static_cast<std::uint32_t>(shown.size());
-    std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());
+    copy_short(shown.substr(0, first.size()), first.data());
   }
 }
 
@@ -85,7 +86,7 @@ void Brief::keep_all(Args args, ArgumentBlocks& blocks) {
   for (const auto word : kept) {
     const auto length = static_cast<std::uint32_t>(word.size());
     std::memcpy(next, &length, sizeof length);
-    next += sizeof length + word.copy(next + sizeof length, kShownWord);
+    next = copy_short(word.substr(0, kShownWord), next + sizeof length);
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/checksum.h"
 #include "base/parse.h"
+#include "base/short_bytes.h"
 
 namespace kvorum {
 namespace {
@@ -61,7 +62,7 @@ void encode(const Command& command, Bytes& out) {
   for (const auto arg : command.args) {
     add(arg.size());
     if (arg.size() + kMaxVarintBytes <= static_cast<std::size_t>(std::end(buffer) - at)) {
-      at = std::copy(arg.begin(), arg.end(), at);
+      at = copy_short(arg, at);
     } else {
       out.append(buffer, static_cast<std::size_t>(at - buffer)).append(arg);
       at = buffer;

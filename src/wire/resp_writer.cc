@@ -38,7 +38,8 @@ void RespWriter::number(char type, std::int64_t value) {
 
 void RespWriter::status(ByteView text) {
   if (text == "OK") {
-    out_->append("+OK\r\n", 5);
+    constexpr ByteView kOk = "+OK\r\n";
+    copy_short(kOk, extend_by(*out_, kOk.size()));
   } else {
     line('+', text);
   }

@@ -29,6 +29,11 @@ std::uint64_t mix(std::uint64_t z) {
   return z ^ (z >> 31);
 }
 
+// Keeps a branch a branch. GCC otherwise computes both outcomes, and picks one.
+[[gnu::always_inline]] inline bool is_rarely_true(bool condition) {
+  return __builtin_expect_with_probability(static_cast<long>(condition), 0, 0.99) != 0;
+}
+
 // Summed, not XORed, so that equal differences don't cancel out (docs/internals/repair.md). Each
 // part goes through the mixer behind the one before, so exchanging two parts changes the result.
 [[gnu::always_inline]] inline std::uint64_t mix_fingerprint(std::uint64_t key_hash, Version version,
@@ -37,14 +42,14 @@ std::uint64_t mix(std::uint64_t z) {
                                                             std::uint64_t value_sum, Type type) {
   auto h = mix(key_hash + 0x9e3779b97f4a7c15);
   h = mix(h + version.packed);
-  if (deadline) {
+  if (is_rarely_true(deadline.has_value())) {
     h = mix(h + 1 + static_cast<std::uint64_t>(deadline->value()));
   }
   if (tag != 0) {
     h = mix(h + 1 + tag);
   }
   h = mix(h + value_sum);
-  return type == Type::kString ? h : mix(h + static_cast<std::uint64_t>(type));
+  return is_rarely_true(type != Type::kString) ? mix(h + static_cast<std::uint64_t>(type)) : h;
 }
 
 }  // namespace

@@ -97,7 +97,7 @@ bool ClientSession::has_room() {
 }
 
 // Only flush() ends the throttling, because it also resumes what waited.
-bool ClientSession::is_output_full() {
+[[gnu::always_inline]] inline bool ClientSession::is_output_full() {
   const auto unsent = out_.unsent();
   if (unsent > kThrottledOutputBytes && !throttled_) {
     throttled_ = is_restricted();
@@ -107,7 +107,7 @@ bool ClientSession::is_output_full() {
 }
 
 // Reads with no write behind them reply only while the output has room, so they need no window.
-bool ClientSession::may_parse() {
+[[gnu::always_inline]] inline bool ClientSession::may_parse() {
   return !closed_ && !closing_ && !cut_ && !fatal_ && !port_.paused() &&
          (open() < window_ || front_->continues_read()) && !is_output_full() && !is_queue_full();
 }

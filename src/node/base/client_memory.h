@@ -176,7 +176,7 @@ class Charge {
     kind_ = other.kind_;
     return *this;
   }
-  ~Charge() { set(0); }
+  [[gnu::always_inline]] ~Charge() { set(0); }
 
   std::size_t bytes() const { return bytes_; }
   void set(std::size_t bytes) {

@@ -16,7 +16,18 @@ void Partitions::add(std::unique_ptr<Partition> partition) {
   ++revision_;
 }
 
-void Partitions::remove(PartitionId id) { revision_ += all_.erase(id); }
+void Partitions::remove(PartitionId id) {
+  last_found_ = nullptr;
+  const auto removed = all_.extract(id);  // so that its destructor cannot find it again
+  revision_ += removed.empty() ? 0U : 1U;
+}
+
+Partition* Partitions::look_up(PartitionId id) const {
+  const auto found = all_.find(id);
+  last_id_ = id;
+  last_found_ = found == all_.end() ? nullptr : found->second.get();
+  return last_found_;
+}
 
 void Partitions::wake_after_apply(PartitionId id, ConnId conn) const {
   if (auto* const partition = find(id)) {

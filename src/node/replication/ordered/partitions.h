@@ -31,8 +31,7 @@ class Partitions final : public MetadataGroup, public MemoryUser {
 
   // Null if this node has no replica. GroupDirectory knows the leaders of all partitions.
   Partition* find(PartitionId id) const {
-    const auto found = all_.find(id);
-    return found == all_.end() ? nullptr : found->second.get();
+    return last_found_ != nullptr && last_id_ == id ? last_found_ : look_up(id);
   }
   Partition& group0() const { return *group0_; }
   auto begin() const { return all_.begin(); }
@@ -88,10 +87,13 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   bool evict(std::size_t keys) override;
 
  private:
+  Partition* look_up(PartitionId id) const;
   std::optional<Instant> recent_progress_of(PartitionId id) const;
 
   PartitionLists lists_;
   std::map<PartitionId, std::unique_ptr<Partition>> all_;
+  mutable Partition* last_found_ = nullptr;  // consecutive requests tend to share their partition
+  mutable PartitionId last_id_;
   std::uint64_t revision_ = 0;
   Partition* group0_ = nullptr;
   std::uint64_t metadata_repairs_ = 0;
