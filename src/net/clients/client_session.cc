@@ -149,8 +149,13 @@ void ClientSession::parse() {
     ++requests_;
     port_.schedule_turn();
     if (status == Status::kRequest) {
-      window_ += window_ < kMaxOpen && node::has_short_reply(front_->args()) ? 1 : 0;
-      node.request(id_, front_->args(), now);
+      const auto args = front_->args();
+      if (args.size() > kArgumentsPerRequest) {
+        left_this_turn_ -=
+            std::min<std::uint64_t>(left_this_turn_, (args.size() - kArgumentsPerRequest) / 2);
+      }
+      window_ += window_ < kMaxOpen && node::has_short_reply(args) ? 1 : 0;
+      node.request(id_, args, now);
     } else {
       fatal_ = status == Status::kFatal;
       node.reject(id_, front_->error(), fatal_, now);

@@ -100,8 +100,11 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   // Less output is cheaper to copy than to send with a system call of its own.
   static constexpr std::size_t kMinEarlyBytes = std::size_t{64} << 10;
   static constexpr int kReadsPerTurn = 4;
-  static constexpr Duration kGreetingPatience = 10s;       // of TLS
-  static constexpr std::uint64_t kRequestsPerTurn = 1024;  // so that no client starves the others
+  static constexpr Duration kGreetingPatience = 10s;  // of TLS
+  // So that no client starves the others. A request with many keys or elements counts as several:
+  // once more for every two arguments beyond kArgumentsPerRequest.
+  static constexpr std::uint64_t kRequestsPerTurn = 1024;
+  static constexpr std::size_t kArgumentsPerRequest = 8;
   // Requests without an answer. Fewer for a client whose answers are large, as all of them may come
   // in one turn. A request whose answer is known to be short widens the window by its own place.
   static constexpr std::uint64_t kMaxOpen = 1024;

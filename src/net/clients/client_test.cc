@@ -121,6 +121,27 @@ TEST_P(Client, TenThousandPipelinedRequestsAreAllAnsweredAndDoNotStarveOthers) {
   EXPECT_LE(most, 2048u);
 }
 
+TEST_P(Client, RequestsWithManyKeysAreSpreadOverIterations) {
+  constexpr int kCount = 100;
+  constexpr std::size_t kKeys = 100;
+  TestServer server(server_options());
+  server.start();
+  TestClient client(server.client_port());
+  Bytes request = "MSET";
+  for (std::size_t i = 0; i < kKeys; ++i) {
+    request += " k v";
+  }
+  Bytes all;
+  for (int i = 0; i < kCount; ++i) {
+    all += request + "\r\n";
+  }
+  client.send(all);
+  for (int i = 0; i < kCount; ++i) {
+    ASSERT_EQ(client.receive().type, wire::Reply::Type::kStatus);
+  }
+  EXPECT_LE(number(client.text({"MOST"})) * kKeys, 2200U);  // at most two budgets of 11 requests
+}
+
 TEST_P(Client, WritesWithShortRepliesDoNotCountAgainstTheFirstWindow) {
   TestServer server(server_options());
   server.start();
