@@ -117,6 +117,16 @@ TEST(KeyPage, MergesUpToTheLowestCursor) {
   EXPECT_EQ(page.cursor, "aa");
 }
 
+TEST(KeyPage, MergesInterleavedPagesEvenIfOneIsUnsorted) {
+  KeyPage page;
+  page.merge({{"a", "d", "g"}, std::nullopt}, 7);
+  page.merge({{"b", "e", "h"}, std::nullopt}, 7);
+  EXPECT_EQ(page.keys, (Keys{"a", "b", "d", "e", "g", "h"}));
+  page.merge({{"f", "c"}, std::nullopt}, 7);
+  EXPECT_EQ(page.keys, (Keys{"a", "b", "c", "d", "e", "f", "g"}));
+  EXPECT_EQ(page.cursor, "g");
+}
+
 TEST(KeyIndex, FollowsTheWritesDuringItsPass) {
   IndexedSet set;
   for (int i = 10; i < 40; ++i) {

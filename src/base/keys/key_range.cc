@@ -48,7 +48,11 @@ void KeyPage::merge(KeyPage other, std::size_t count) {
   if (keys.empty()) {
     keys.swap(other.keys);
   }
-  std::ranges::move(other.keys, std::back_inserter(keys));
+  const auto added = keys.insert(keys.end(), std::make_move_iterator(other.keys.begin()),
+                                 std::make_move_iterator(other.keys.end()));
+  if (std::is_sorted(keys.begin(), added) && std::is_sorted(added, keys.end())) {
+    std::inplace_merge(keys.begin(), added, keys.end());  // so that cut() need not sort them
+  }
   std::erase_if(keys, [this](const Bytes& key) { return cursor && key > *cursor; });
   cut(count);
 }
