@@ -44,7 +44,11 @@ class Runtime {
   bool has_failed() const { return !fatal_.empty(); }
 
   // The connection's first request may have become ready.
-  void wake(ConnId conn) { woken_.push_back(conn); }
+  void wake(ConnId conn) {
+    if (woken_.empty() || woken_.back() != conn) {
+      woken_.push_back(conn);
+    }
+  }
   // Wakes the connection in the next iteration, so that other work runs first.
   void yield(ConnId conn) { yielded_.push_back(conn); }
   void resume_yielded();

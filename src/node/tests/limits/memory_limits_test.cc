@@ -65,4 +65,35 @@ TEST(ColdReads, ManyClientsTakeTurns) {
   EXPECT_EQ(memory_field(cluster, "cold_row_fetches"), fetched_before + kClients);
 }
 
+TEST(ColdReads, APipelineWhoseValuesWereEvictedAgainFetchesManyAtOnce) {
+  constexpr std::size_t kKeys = 200;
+  TestCluster cluster(1, 1, [](Options& options) { options.memory_budget = 1; });
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient client(cluster, 1, "main");
+  for (std::size_t i = 0; i < kKeys; ++i) {
+    ASSERT_EQ(client.ask(fmt::format("SET k{} {}", i, std::string(1000, 'v'))), "OK");
+  }
+  const auto are_cold = [&] { return memory_field(cluster, "cold_rows") == kKeys; };
+  ASSERT_TRUE(cluster.run_until(are_cold));
+  auto& node = cluster.node(1);
+  const auto replies_before = client.count();
+  node.connections->full.insert(client.conn());
+  for (std::size_t i = 0; i < kKeys; ++i) {
+    client.send(fmt::format("GET k{}", i));
+  }
+  cluster.run_for(100ms);
+  ASSERT_TRUE(cluster.run_until(are_cold));
+
+  const auto fetched_before = memory_field(cluster, "cold_row_fetches");
+  node.fetches_held = true;
+  node.connections->full.erase(client.conn());
+  node.node->room(client.conn(), cluster.now());
+  cluster.run_for(10ms);
+  EXPECT_GE(memory_field(cluster, "cold_row_fetches"), fetched_before + 50);
+  node.fetches_held = false;
+  EXPECT_TRUE(cluster.run_until([&] { return client.count() == replies_before + kKeys; }));
+  EXPECT_EQ(client.last().size(), 1002U);
+}
+
 }  // namespace kvorum::node::memory_limits_test

@@ -272,11 +272,14 @@ void ColdFetcher::each_owner(const Entry& entry, const std::function<void(ConnId
 
 void ColdFetcher::wake_value_waiters() {
   delivered_.merge(requested_);
-  for (const auto conn : std::exchange(postponed_, {})) {
-    runtime_.wake(conn);
-  }
-  for (const auto conn : std::exchange(value_waiters_, {})) {
-    runtime_.wake(conn);
+  // Only once each, since a connection that still lacks values asks again whenever it is woken.
+  std::set<ConnId> woken;
+  for (auto* const waiters : {&postponed_, &value_waiters_}) {
+    for (const auto conn : std::exchange(*waiters, {})) {
+      if (woken.insert(conn).second) {
+        runtime_.wake(conn);
+      }
+    }
   }
 }
 

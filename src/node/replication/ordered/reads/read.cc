@@ -218,7 +218,23 @@ bool OrderedRead::ready(Session& session) {
   if (walk_ != nullptr) {
     return continue_scan(session.id) && stream(session);
   }
-  return target_.machine().cold() == 0 ? await_unlocked(session) : fetch_values(session, command());
+  return target_.machine().cold() == 0 ? await_unlocked(session) : fetch_with_pipeline(session);
+}
+
+// In a long pipeline, the values that came when the reads started may have been evicted again.
+bool OrderedRead::fetch_with_pipeline(const Session& session) {
+  constexpr std::size_t kReads = 64;
+  if (fetch_values(session, command())) {
+    return true;
+  }
+  auto pending = session.queue.begin();
+  for (auto left = std::min(session.started, kReads); left > 0; --left, ++pending) {
+    const auto* const read = pending->as<OrderedRead>();
+    if (read != nullptr && read != this && read->key_.has_value() && &read->target_ == &target_) {
+      target_.cold().prefetch(read->command());
+    }
+  }
+  return false;
 }
 
 bool OrderedRead::needs_task(const Session& session) {

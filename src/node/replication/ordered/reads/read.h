@@ -180,6 +180,8 @@ class OrderedRead : public DataRequest {
   void restart_rounds(Session& session);
   // Whether the values are in memory. If not, the session is woken once they are.
   bool fetch_values(const Session& session, const Command& command);
+  // The same for this read. If it has to wait, the fetch includes the next pipelined GETs.
+  bool fetch_with_pipeline(const Session& session);
   // Whether its reply fits into client memory. If not, the session is woken once it does.
   bool has_memory(const Session& session, const Command& command) const;
   // An upper bound, or 0 if there is no useful one.
