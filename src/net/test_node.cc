@@ -15,6 +15,7 @@
 #include <mutex>
 
 #include "base/parse.h"
+#include "base/work.h"
 
 namespace kvorum::net {
 namespace {
@@ -42,6 +43,9 @@ void TestNode::request(node::ConnId conn, std::span<const ByteView> args, Now) {
   CHECK(!paused_, "a request came while clients are paused");
   ++requests_;
   most_ = std::max(most_, ++this_turn_[conn]);
+  if (args[0] == "WORK") {
+    work::charge(*parse_number<std::int64_t>(args[1]));
+  }
   if (args[0] == "PING" && waiting_.empty()) {
     return connections_.reply(conn).status("PONG");
   }

@@ -25,6 +25,7 @@ namespace kvorum::net {
 
 // Commands (answered in drain() but for PING and QUIT):
 //   PING | QUIT | HELLO 3 | ECHO x | BIG n (n bytes) | FIT n (the same, once there is room)
+//   WORK n (reports n nanoseconds of work when it arrives)
 //   MORE (at once: 1 if more input has arrived with it, else 0)
 //   PUSH x ... (one push message for each argument, and no reply)
 //   HOLD and RELEASE (answers wait in between)

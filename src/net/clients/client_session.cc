@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/work.h"
 #include "commands/short_replies.h"
 #include "net/clients/client_port.h"
 
@@ -112,12 +113,21 @@ bool ClientSession::has_room() {
          (open() < window_ || front_->continues_read()) && !is_output_full() && !is_queue_full();
 }
 
+[[gnu::always_inline]] inline void ClientSession::submit(std::span<const ByteView> args, Now now) {
+  std::uint64_t extra_requests =
+      args.size() > kArgumentsPerRequest ? (args.size() - kArgumentsPerRequest) / 2 : 0;
+  window_ += window_ < kMaxOpen && node::has_short_reply(args) ? 1 : 0;
+  const auto credit_ns = work::credit_ns;
+  port_.node().request(id_, args, now);
+  extra_requests += static_cast<std::uint64_t>(credit_ns - work::credit_ns) / kWorkPerRequestNs;
+  left_this_turn_ -= std::min(left_this_turn_, extra_requests);
+}
+
 void ClientSession::parse() {
   if (turn_ != port_.turn()) {
     turn_ = port_.turn();
     left_this_turn_ = kRequestsPerTurn;
   }
-  auto& node = port_.node();
   const auto now = Loop::now();
   while (may_parse()) {
     if (left_this_turn_ == 0) {
@@ -149,16 +159,10 @@ void ClientSession::parse() {
     ++requests_;
     port_.schedule_turn();
     if (status == Status::kRequest) {
-      const auto args = front_->args();
-      if (args.size() > kArgumentsPerRequest) {
-        left_this_turn_ -=
-            std::min<std::uint64_t>(left_this_turn_, (args.size() - kArgumentsPerRequest) / 2);
-      }
-      window_ += window_ < kMaxOpen && node::has_short_reply(args) ? 1 : 0;
-      node.request(id_, args, now);
+      submit(front_->args(), now);
     } else {
       fatal_ = status == Status::kFatal;
-      node.reject(id_, front_->error(), fatal_, now);
+      port_.node().reject(id_, front_->error(), fatal_, now);
     }
   }
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 
+#include "base/fiber.h"
 #include "front/front.h"
 #include "net/clients/client_backlog.h"
 #include "net/clients/client_output.h"
@@ -105,6 +106,8 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   // once more for every two arguments beyond kArgumentsPerRequest.
   static constexpr std::uint64_t kRequestsPerTurn = 1024;
   static constexpr std::size_t kArgumentsPerRequest = 8;
+  // Work that a request reports (base/work.h) counts as one more request for each such amount.
+  static constexpr std::uint64_t kWorkPerRequestNs = Fiber::kSliceNs / kRequestsPerTurn;
   // Requests without an answer. Fewer for a client whose answers are large, as all of them may come
   // in one turn. A request whose answer is known to be short widens the window by its own place.
   static constexpr std::uint64_t kMaxOpen = 1024;
@@ -122,6 +125,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void take(ByteView bytes, const wire::ScannedRequests& scanned);
   bool limit_unauthenticated();
   void parse();
+  void submit(std::span<const ByteView> args, Now now);
   bool may_parse();
   std::uint64_t open() const { return requests_ - front_->replies(); }
   void adapt_window();

@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/fiber.h"
 #include "base/parse.h"
 #include "net/test_node.h"
 
@@ -140,6 +141,23 @@ TEST_P(Client, RequestsWithManyKeysAreSpreadOverIterations) {
     ASSERT_EQ(client.receive().type, wire::Reply::Type::kStatus);
   }
   EXPECT_LE(number(client.text({"MOST"})) * kKeys, 2200U);  // at most two budgets of 11 requests
+}
+
+TEST_P(Client, APipelineOfExpensiveRequestsTakesOneSliceOfEachIteration) {
+  TestServer server(server_options());
+  server.start();
+  TestClient client(server.client_port());
+  constexpr int kCount = 20;
+  Bytes all;
+  for (int i = 0; i < kCount; ++i) {
+    all += command({"WORK", std::to_string(Fiber::kSliceNs)});
+  }
+  client.send(all);
+  for (int i = 0; i < kCount; ++i) {
+    ASSERT_EQ(client.receive().text, "PONG");
+  }
+  // Input that arrives before an iteration begins has a budget of its own.
+  EXPECT_LE(number(client.text({"MOST"})), 2U);
 }
 
 TEST_P(Client, WritesWithShortRepliesDoNotCountAgainstTheFirstWindow) {

@@ -5,6 +5,8 @@
 #include <memory>
 
 #include "base/ascii.h"
+#include "base/fiber.h"
+#include "base/work.h"
 #include "commands/arguments.h"
 #include "commands/commands.h"
 #include "commands/database_rights.h"
@@ -20,6 +22,14 @@
 
 namespace kvorum::node {
 namespace {
+
+// A report visits every partition, and HTTP renders it while it is written. It counts as a whole
+// slice, so the next request of its connection waits for the next event-loop iteration.
+void write_long_report(ReplyWriter& reply, StatusReply report) {
+  const Fiber::NoYield no_yield;
+  work::charge(Fiber::kSliceNs);
+  write_report(reply, std::move(report));
+}
 
 void bind_slow_log(Handlers& handlers, SlowLog& log, const Metadata& metadata) {
   for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
@@ -144,7 +154,7 @@ void StatsModule::bind(const Deps& deps) {
                                         may_read_slow_log(session.login.user));
           }
         }
-        write_report(reply, {std::move(report)});
+        write_long_report(reply, {std::move(report)});
       });
   handlers.on_request(Handler::kInfo, [deps](Args args) -> RequestPtr {
     if (deps.ordered.groups.all().empty() || !Info::includes_keyspaces(args.subspan(1))) {
@@ -157,7 +167,7 @@ void StatsModule::bind(const Deps& deps) {
     reply_memory_report(args[1], info.memory_figures(), reply);
   });
   handlers.on_reply(Handler::kKvStatus, [this](Session&, Args, ReplyWriter& reply) {
-    write_report(reply, {status.collect()});
+    write_long_report(reply, {status.collect()});
   });
   handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
     write_report(reply, {readiness.collect()});
