@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "base/shown_text.h"
+#include "base/work.h"
 #include "commands/arguments.h"
 #include "kv/base/recording_size.h"
 #include "kv/commands/execute.h"
@@ -235,7 +236,7 @@ void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) 
     const bool restarts = read->attempts++ < kUnlockedFetches && !read->holds_script;
     restartable_ = restarts ? read.get() : nullptr;
     claim_ = {.item = read->memory.get(), .read = read.get()};
-    run_read(*read, log_time);
+    run_read_in_shared_slice(*read, log_time);
     claim_ = {};
     restartable_ = nullptr;
   };
@@ -244,6 +245,17 @@ void Worker::start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) 
     const auto own = std::move(task);
     own();
   });
+}
+
+// Otherwise any number of reads that each fit into a slice could run in one iteration.
+void Worker::run_read_in_shared_slice(ReadTask& read, WallMs log_time) {
+  if (std::exchange(read_in_, runtime_.iteration()) != runtime_.iteration()) {
+    read_work_ns_ = 0;
+  }
+  const auto slice_ns = work::credit_ns;
+  work::credit_ns -= read_work_ns_;
+  run_read(read, log_time);
+  read_work_ns_ = yielded_ ? 0 : slice_ns - work::credit_ns;
 }
 
 WorkMemory::Item& Worker::memory_of(ReadTask& read) {

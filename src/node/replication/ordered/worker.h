@@ -133,6 +133,7 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   WorkMemory::Item& task_memory() { return claim_.item != nullptr ? *claim_.item : charged_; }
   void note_large_progress();
   void start_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
+  void run_read_in_shared_slice(ReadTask& read, WallMs log_time);
   WorkMemory::Item& memory_of(ReadTask& read);
   void add_waiter(ConnId conn);
   void wake_waiters();
@@ -150,6 +151,8 @@ class Worker final : public kv::Supervisor, private kv::MemoryObserver {
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
   std::uint64_t paused_in_ = 0;
+  std::uint64_t read_in_ = 0;
+  std::int64_t read_work_ns_ = 0;  // of the reads that started in that iteration
   Instant applied_at_;
   Instant progressed_at_;
   Instant large_progressed_at_ = Instant::min();  // of a task that held much memory
