@@ -286,9 +286,11 @@ class Families {
 
   void add(const Source& source, prometheus::ClientMetric metric) {
     auto& family = by_name_[source.name];
-    family.name = source.name;
-    family.help = source.help;
-    family.type = source.type;
+    if (family.metric.empty()) {
+      family.name = source.name;
+      family.help = source.help;
+      family.type = source.type;
+    }
     family.metric.push_back(std::move(metric));
   }
 
@@ -301,16 +303,16 @@ class Families {
     }
   }
 
-  std::string text() const {
+  std::string text() && {
     std::vector<MetricFamily> all;
-    for (const auto& [name, family] : by_name_) {
-      all.push_back(family);
+    for (auto& [name, family] : by_name_) {
+      all.push_back(std::move(family));
     }
     return prometheus::TextSerializer().Serialize(all);
   }
 
  private:
-  std::map<std::string, MetricFamily> by_name_;
+  std::map<ByteView, MetricFamily> by_name_;  // the names are literals
 };
 
 void add_status(const status::NodeStatus& node, Families& families) {
@@ -505,7 +507,7 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
                 MetricType::Counter},
                cpu, {});
   add_status(node, families);
-  return families.text();
+  return std::move(families).text();
 }
 
 }  // namespace kvorum::front

@@ -1,4 +1,4 @@
 kvorum_library(text
   DEPS base
   LIBS Threads::Threads)
-kvorum_cold(kvorum_text)
+kvorum_warm(kvorum_text)  # JsonWriter writes the bodies of the HTTP API
