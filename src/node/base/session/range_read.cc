@@ -17,6 +17,31 @@ void RangeRead::add(KeyPage part) {
   }
 }
 
+bool RangeRead::read_shares(const PageOf& page_of) {
+  constexpr std::size_t kSpareKeys = 16;
+  if (unread.empty() || !page.keys.empty()) {
+    return false;
+  }
+  const auto share = count * 5 / 4 / unread.size() + kSpareKeys;
+  if (2 * share > count) {
+    return false;
+  }
+  auto trial = *this;
+  for (const auto id : unread) {
+    auto part = page_of(id, trial.range, share);
+    if (!part || (part->cursor && part->keys.size() < share)) {  // it has met another limit
+      return false;
+    }
+    trial.add(std::move(*part));
+  }
+  if (trial.page.cursor && trial.page.keys.size() < count) {
+    return false;
+  }
+  *this = std::move(trial);
+  unread.clear();
+  return true;
+}
+
 bool RangeRead::add_reply(ByteView recorded) {
   KeyPage part;
   Reader reader(recorded);

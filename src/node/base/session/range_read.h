@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -14,12 +15,18 @@
 namespace kvorum::node {
 
 struct RangeRead {
+  // Up to so many keys of a partition, or nothing if they cannot be read now.
+  using PageOf = std::function<std::optional<KeyPage>(PartitionId, const KeyRange&, std::size_t)>;
+
   RangeRead(const Command& command, std::vector<PartitionId> partitions);
 
   // Also narrows `range` to the keys that can still enter the page.
   void add(KeyPage part);
   // Adds another node's recorded reply to KV.RANGE. False: it is malformed.
   bool add_reply(ByteView recorded);
+  // Keys are spread by hash, so a little more than an equal share from each unread partition
+  // usually fills the page. Returns whether it did; otherwise nothing has changed.
+  bool read_shares(const PageOf& page_of);
 
   KeyRange range;
   std::size_t count;

@@ -1,6 +1,7 @@
 #include "node/replication/query/indexer.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -43,16 +44,28 @@ std::optional<KeyPage> Indexer::page_of(PartitionId id, const RangeRead& read) {
   if (const auto* const partition = partitions_.find(id)) {
     return kv::indexed_page(partition->machine().table(), read.range, read.count);
   }
-  const auto* const table = leaderless_table(id);
-  if (table == nullptr) {
+  if (leaderless_table(id) == nullptr) {
     return KeyPage();  // the caller notices that the partition has left
   }
+  return leaderless_page(id, read.range, read.count);
+}
+
+std::optional<KeyPage> Indexer::leaderless_page(PartitionId id, const KeyRange& range,
+                                                std::size_t count) {
+  const auto* const table = leaderless_table(id);
+  if (table == nullptr) {
+    return std::nullopt;
+  }
   const auto now = clock_.now().wall;
-  return table->index().page(read.range, read.count,
+  return table->index().page(range, count,
                              [&](ByteView key) { return has_live_key(*table, key, now); });
 }
 
 bool Indexer::read(RangeRead& read, ConnId conn) {
+  // A leaderless partition looks up every key of its page, to omit the deleted ones.
+  if (read.read_shares(std::bind_front(&Indexer::leaderless_page, this))) {
+    return true;
+  }
   std::erase_if(read.unread, [&](PartitionId id) {
     if (auto* const partition = partitions_.find(id);
         partition != nullptr && !partition->worker().await_unlocked(conn)) {

@@ -50,6 +50,8 @@ class Indexer final : public RangeReader, public MemoryUser {
  private:
   // Returns nothing if the partition's index lacks the range.
   std::optional<KeyPage> page_of(PartitionId id, const RangeRead& read);
+  // The same for leaderless partitions only.
+  std::optional<KeyPage> leaderless_page(PartitionId id, const KeyRange& range, std::size_t count);
   // Null unless this node has that leaderless partition.
   dynamo::Table* leaderless_table(PartitionId id) const;
   // Calls `change` if the partition has an index, and accounts for its memory.
