@@ -24,7 +24,7 @@
 namespace kvorum::app {
 namespace {
 
-constexpr Duration kFollowInterval = 1s;
+constexpr Duration kLogReadInterval = 1s;
 // After this time, a node counts as frozen. The limit doubles after each timeout until the follower
 // has caught up, because the link may be slow instead.
 constexpr Duration kFollowMinTimeout = 5s;
@@ -165,7 +165,7 @@ void FollowJob::fetch_log() {
   while (true) {
     if (const auto now = follow_clock(); wanted.empty() || now >= next_full_round_) {
       std::this_thread::sleep_for(std::max(next_full_round_, now) - now);
-      next_full_round_ = follow_clock() + kFollowInterval;
+      next_full_round_ = follow_clock() + kLogReadInterval;
       const Lock lock(mutex_);
       wanted = follower_.silent_since(Instant::max());
     }
@@ -290,7 +290,7 @@ bool FollowJob::check_silence() {
     none_silent_at_ = now;
     silence_warning_.clear("All partitions are being followed again");
   }
-  if (now - none_silent_at_ <= 2 * kFollowInterval) {  // a new partition has not been asked yet
+  if (now - none_silent_at_ <= 2 * kLogReadInterval) {  // a new partition has not been asked yet
     return false;
   }
   silence_warning_.raise(fmt::format("the history of {} is not advancing, such as partition {}",
@@ -320,7 +320,7 @@ void FollowJob::confirm() {
   const auto text = std::to_string(time->value());
   const std::array<ByteView, 3> request{"KV.BACKUP", "CONFIRM", text};
   const auto reply = call(request);
-  next_confirm_ = follow_clock() + (reply ? kFollowConfirmInterval : kFollowInterval);
+  next_confirm_ = follow_clock() + (reply ? kFollowConfirmInterval : kLogReadInterval);
   if (reply) {
     return confirm_warning_.clear("The cluster records the history's progress again");
   }
