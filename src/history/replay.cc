@@ -39,6 +39,12 @@ class PartitionReplay {
         return applied;
       }
     }
+    // Parts that the cluster confirmed without the rest belong to an interrupted series.
+    for (; verified_ < plan_.time && !backlog_.empty(); backlog_.pop_front()) {
+      if (auto applied = apply_front(); !applied) {
+        return applied;
+      }
+    }
     return verified_ >= plan_.time ? write_once() : mismatch();
   }
 
@@ -50,13 +56,19 @@ class PartitionReplay {
                          [this](const Entry& entry) { return entry.index > log_.base_index; });
     Result<void> result;
     for (; result && !is_done() && join_front(backlog_); backlog_.pop_front()) {
-      const auto& entry = backlog_.front();
-      if (scratch_.machine().clock_offset().to_system(entry.stamp) >= plan_.time) {
-        result = write_once();
-      }
-      if (result && !is_done()) {
-        result = scratch_.apply(entry).and_then([this] { return compare_digests(); });
-      }
+      result = apply_front();
+    }
+    return result;
+  }
+
+  Result<void> apply_front() {
+    const auto& entry = backlog_.front();
+    Result<void> result;
+    if (scratch_.machine().clock_offset().to_system(entry.stamp) >= plan_.time) {
+      result = write_once();
+    }
+    if (result && !is_done()) {
+      result = scratch_.apply(entry).and_then([this] { return compare_digests(); });
     }
     return result;
   }

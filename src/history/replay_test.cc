@@ -385,6 +385,18 @@ TEST_F(Replay, TheTimeJustBeforeADropNamesTheLastUsableOne) {
   EXPECT_EQ(at(last).get(other.first_partition, "k"), "v");
 }
 
+TEST_F(Replay, AHistoryCanEndWithAnInterruptedSeries) {
+  take_base();
+  const auto written = write(kFirst, {set("k", "v")});
+  abandon_series(kFirst);
+  const auto end = confirm();
+  for (const auto time : {written + 1, end}) {
+    const auto past = at(time);
+    ASSERT_EQ(past.error, "");
+    EXPECT_EQ(past.get(kFirst, "k"), "v");
+  }
+}
+
 TEST_F(Replay, OneKeyspaceIgnoresTheHolesOfOthers) {
   const auto other = create("db1");
   write(kFirst, {set("k", "v")});

@@ -72,6 +72,19 @@ class TestRecording {
     return time;
   }
 
+  // Logs two of the three parts of a series, but not yet the entry that interrupts it.
+  void abandon_series(PartitionId id) {
+    auto& replica = replicas.at(id);
+    const auto first = replica.machine.applied().next();
+    now = now + 1;
+    for (const auto index : {first, first.next()}) {
+      replica.unfetched.push_back({Term(1), index, EntryType::kPart,
+                                   replica.machine.clock_offset().to_log(now),
+                                   share(node::SeriesPart{first, first + 2, "part"}.encode())});
+      replica.machine.pass_over(replica.unfetched.back());
+    }
+  }
+
   void step_clock(std::int64_t ms) {
     for (const auto id : ordered()) {
       append(id, EntryType::kEmpty,
