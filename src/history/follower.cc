@@ -241,7 +241,8 @@ Result<void> Follower::sync() {
   }
   auto synced = writer_->sync();
   is_disk_failing_ = !synced;
-  if (synced && cluster_time_) {
+  is_in_hole_ = is_in_hole_ || need_ == Need::kAtOnce;
+  if (synced && cluster_time_ && !(is_in_hole_ && confirmed_)) {
     confirmed_ = partitions_.empty() ? cluster_time_ : WallMs(INT64_MAX);
     for (const auto& partition : partitions_ | std::views::values) {
       confirmed_ = std::min(confirmed_, partition.confirmed);  // nothing is the least
@@ -321,6 +322,7 @@ Result<std::optional<BaseJob>> Follower::begin_base(Instant now) {
 void Follower::end_base(bool succeeded, Instant now) {
   is_base_running_ = false;
   if (succeeded) {
+    is_in_hole_ = need_ == Need::kAtOnce;
     base_bytes_ = size_of_base();
   } else {
     need_ = std::max(need_, Need::kRateLimited);

@@ -67,7 +67,8 @@ class Follower {
   Result<void> sync();
   std::size_t pending_bytes() const { return writer_ ? writer_->pending_bytes() : 0; }
 
-  // Until when all partitions are confirmed on disk.
+  // Until when all partitions are confirmed on disk. It stands still during a hole and before the
+  // first base, so that the alert fires unless a base succeeds.
   std::optional<WallMs> confirmed() const { return confirmed_; }
   // That of the last reply; 0 before the first one.
   WallMs cluster_time() const { return cluster_time_; }
@@ -113,6 +114,7 @@ class Follower {
   std::optional<WallMs> confirmed_;
 
   Need need_ = Need::kNone;
+  bool is_in_hole_ = false;       // or has no base yet; it lasts until a base succeeds
   bool awaits_own_base_ = false;  // the log is new, and has no hole and no attempt at a base
   bool is_base_running_ = false;
   Instant next_extra_base_ = Instant::min();

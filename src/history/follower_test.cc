@@ -166,6 +166,34 @@ TEST_F(Following, AnUnavailablePartitionHoldsBackOnlyTheConfirmedTime) {
   EXPECT_THAT(follower_->silent_since(answered), ElementsAre(kSecond));
 }
 
+TEST_F(Following, TheConfirmedTimeWaitsForTheFirstBase) {
+  ASSERT_EQ(base_after() + base_after(), 1U);
+  const auto first = cluster_.time;
+  follower_->end_base(false, now_);
+  ASSERT_EQ(base_after(Follower::kBaseRetryDelay), 2U);
+  EXPECT_EQ(follower_->confirmed(), first);
+  finish_base(2);
+  ASSERT_TRUE(step());
+  EXPECT_EQ(follower_->confirmed(), cluster_.time);
+}
+
+TEST_F(Following, TheConfirmedTimeWaitsForABaseThatBeganAfterTheHole) {
+  start();
+  ASSERT_EQ(base_after(std::chrono::days(1)), 2U);
+  ASSERT_TRUE(step());
+  const auto before_hole = cluster_.time;
+  statuses_[kFirst] = Status::kTruncated;
+  ASSERT_TRUE(step());
+  statuses_.clear();
+  finish_base(2);
+  ASSERT_EQ(base_after(), 3U);
+  ASSERT_TRUE(step());
+  EXPECT_EQ(follower_->confirmed(), before_hole);
+  finish_base(3);
+  ASSERT_TRUE(step());
+  EXPECT_EQ(follower_->confirmed(), cluster_.time);
+}
+
 TEST_F(Following, ANewKeyspaceIsStoredBeforeTheConfirmationsThatCoverItsCreation) {
   start();
   add_keyspace("new");
