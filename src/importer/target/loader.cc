@@ -206,6 +206,9 @@ Result<void> Loader::write_collection(const rdb::Key& key) {
 }
 
 void Loader::write_field_with_ttl(const rdb::Key& key, const rdb::Item& field) {
+  if (live_.existing != nullptr && field.deadline_ms <= target_.now_ms()) {
+    return;  // the first piece must create the temporary key
+  }
   const auto deadline = postponed_ != nullptr
                             ? postponed_->postpone_field(key.database, field.deadline_ms)
                             : std::min(field.deadline_ms, kv::kMaxFieldDeadlineMs);

@@ -66,6 +66,8 @@ class Loader {
   Result<void> write_live(const rdb::Key& key, ByteView deadline, ByteView tag);
   Result<void> write_listed_pieces(const rdb::Key& key, ByteView deadline, ByteView tag,
                                    ByteView reason);
+  Result<void> write_temporary(const rdb::Key& key, ByteView deadline, ByteView tag,
+                               std::string& refusal);
   void send_whole(const rdb::Key& key, ByteView option);
   Result<void> write_key(const rdb::Key& key, ByteView deadline, ByteView tag);
   void prepare_set(const rdb::Key& key, ByteView value, ByteView deadline, ByteView tag);

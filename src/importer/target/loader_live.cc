@@ -12,6 +12,9 @@
 namespace kvorum::app::importer {
 namespace {
 
+// The TTL of a temporary key, which a killed import leaves behind.
+constexpr ByteView kTemporaryKeySeconds = "86400";
+
 // Writing such a value would delete the key.
 bool has_no_elements_at(const rdb::Key& key, std::int64_t now_ms) {
   if (!key.info.has_field_ttls) {
@@ -107,6 +110,38 @@ void Loader::send_whole(const rdb::Key& key, ByteView option) {
                });
 }
 
+// The key has a TTL from its first piece to its last. If it is deleted in between, the next piece
+// creates it again without one, which PERSIST detects. Replies set `refusal` until the next drain.
+Result<void> Loader::write_temporary(const rdb::Key& key, ByteView deadline, ByteView tag,
+                                     std::string& refusal) {
+  const auto note_error = [&refusal](const wire::Reply& reply) {
+    if (reply.is_error() && refusal.empty()) {
+      refusal = reply.text;
+    }
+  };
+  const auto expect_key = [&refusal, note_error](const wire::Reply& reply) {
+    note_error(reply);
+    if (reply.integer == 0 && refusal.empty()) {
+      refusal = "its temporary key was deleted or evicted; run the import again";
+    }
+  };
+  bool is_first = true;
+  target_.select(key.database);
+  redirect([&](const rdb::Key&, Arguments request, const Target::OnReply&) {
+    target_.send(request, note_error);
+    if (std::exchange(is_first, false)) {
+      target_.send({"EXPIRE", key.name, kTemporaryKeySeconds}, expect_key);
+    }
+  });
+  auto written = write_key(key, "", tag);
+  redirect(nullptr);
+  target_.send({"PERSIST", key.name}, expect_key);
+  if (!deadline.empty()) {
+    target_.send({"PEXPIREAT", key.name, deadline}, note_error);
+  }
+  return written;
+}
+
 // The pieces go to a temporary key, so that they cannot mix with the writes of clients.
 Result<void> Loader::write_listed_pieces(const rdb::Key& key, ByteView deadline, ByteView tag,
                                          ByteView reason) {
@@ -117,17 +152,7 @@ Result<void> Loader::write_listed_pieces(const rdb::Key& key, ByteView deadline,
   console_.print(fmt::format("loading in pieces: {}: {}; its temporary name is {}",
                              key_text(key.database, key.name), reason, name));
   std::string refusal;
-  const auto note_refusal = [&refusal](const wire::Reply& reply) {
-    if (reply.is_error() && refusal.empty()) {
-      refusal = reply.text;
-    }
-  };
-  target_.select(key.database);
-  redirect([&](const rdb::Key&, Arguments request, const Target::OnReply&) {
-    target_.send(request, note_refusal);
-  });
-  const auto written = write_key(temporary, deadline, tag);
-  redirect(nullptr);
+  const auto written = write_temporary(temporary, deadline, tag, refusal);
   if (target_.drain() && written && refusal.empty()) {
     request_.assign({live_.overwrites ? "RENAME" : "RENAMENX", name, key.name});
     send_whole(key, "");

@@ -1,12 +1,16 @@
 """kvorum import --match, --missing-only and --overwrite."""
 # Test group: processes
 
+import contextlib
 import re
+import socket
 import subprocess
+import threading
 import unittest
 
-from harness import RespError, run
+from harness import RespError, run, wait_for
 from backups.import_complete_test import FUTURE, PAST, key, library, short
+from backups.import_connections_test import Proxy
 from backups.import_database_test import DatabaseTest
 from backups.import_files_test import aof
 from backups.import_test import rdb_file
@@ -22,6 +26,24 @@ def one_element_list(name):
 
 def listed(prefix, output):
     return sorted(re.findall(rf"^{prefix}: database \d+, key ([\w:]+?)(?:: .*)?$", output, re.M))
+
+
+class InterruptingProxy(Proxy):
+    """Calls `interrupt` once a connection has passed on half of TOO_LARGE bytes."""
+
+    def __init__(self, port, interrupt):
+        super().__init__(port, lambda number: True)
+        self.interrupt = interrupt
+
+    def pump(self, source, sink):
+        passed = 0
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                sink.sendall(data)
+                if passed < TOO_LARGE // 2 <= passed + len(data):
+                    self.interrupt()
+                passed += len(data)
+            sink.shutdown(socket.SHUT_WR)
 
 
 class Selective(DatabaseTest):
@@ -106,8 +128,30 @@ class Selective(DatabaseTest):
             self.assertEqual(listed("loading in pieces", done.stderr), name)
         self.assertEqual(self.main.ask("LLEN", "list"), TOO_LARGE // len(element))
         self.assertEqual(self.main.ask("PEXPIRETIME", "list"), FUTURE)
+        self.assertEqual(self.main.ask("PEXPIRETIME", "bitmap"), -1)
         self.assertEqual(self.main.ask("GETRANGE", "fits", -3, -1), "end")
         self.assertEqual(self.keys(0), ["bitmap", "fits", "list"])
+
+    def test_a_key_whose_first_pieces_were_deleted_replaces_nothing(self):
+        element = "e" * 1_000_000
+        send_all(self.main, [("RPUSH", "list", element)] * (TOO_LARGE // len(element)))
+        file = self.back_up()
+        self.main.ask("SET", "list", "new")
+        deleted = []
+
+        def delete_temporary_key():
+            wait_for(lambda: self.main.ask("KEYS", "kvorum-import:*"), "the temporary key")
+            deleted.append(self.main.ask("DEL", *self.main.ask("KEYS", "kvorum-import:*")))
+        with InterruptingProxy(self.cluster.port(2), delete_temporary_key) as proxy:
+            threading.Thread(target=proxy.serve_forever).start()
+            try:
+                done = run("import", "-p", proxy.server_address[1], file, "--only-db=0",
+                           "--overwrite", check=False)
+            finally:
+                proxy.shutdown()
+        self.assertEqual((deleted, done.returncode), ([1], 1), done.stderr)
+        self.assertIn("its temporary key was deleted or evicted", done.stdout + done.stderr)
+        self.assertEqual(self.contents(), {"list": ("new", -1)})
 
     def test_keys_in_pieces_replace_those_of_any_partition(self):
         self.target.ask("KV.KEYSPACE", "CREATE", "sharded", "partitions=8")
