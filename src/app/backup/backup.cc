@@ -147,6 +147,10 @@ void add_backup_verb(CLI::App& app, int& exit_code) {
   auto* only_db =
       backup->add_option("--only-db", flags->replay.only_db, "With --from: only this keyspace")
           ->needs(from);
+  for (auto* option : {follow, list, from}) {
+    option->check(
+        [](const std::string& path) { return path.empty() ? "must name a directory" : ""; });
+  }
   for (auto* option : {follow, keep, forget, list, from, at, only_db}) {
     option->group("Point-in-time restore");
   }

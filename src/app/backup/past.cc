@@ -17,6 +17,7 @@
 #include "app/common/output_file.h"
 #include "app/common/verbs.h"
 #include "base/ascii.h"
+#include "history/directory.h"
 #include "history/replay.h"
 #include "history/times.h"
 #include "net/socket.h"
@@ -188,9 +189,24 @@ Result<history::ReplayOutcome> write_replay(const history::ReplayPlan& plan, Out
       [&] { return history::replay(plan, {scratch.store(), budget, on_progress}, on_frame); });
 }
 
+bool is_file_of_history(const std::string& path, const std::string& directory) {
+  const auto is_at = [&](auto path_of) {
+    return [&, path_of](std::uint64_t number) {
+      std::error_code missing;
+      return std::filesystem::equivalent(path, path_of(directory, number), missing);
+    };
+  };
+  const auto listing = history::list_directory(directory);
+  return listing && (std::ranges::any_of(listing->bases, is_at(&history::base_path)) ||
+                     std::ranges::any_of(listing->logs, is_at(&history::log_path)));
+}
+
 Result<history::ReplayOutcome> replay_to_file(const ReplayFlags& flags, BackupInput& output) {
   if (flags.at.empty() || flags.out.empty()) {
     return fail(ErrorCode::kConfig, "--from needs --at TIME and --out FILE");
+  }
+  if (is_file_of_history(flags.out, flags.from)) {
+    return fail(ErrorCode::kConfig, "--out: {} is a file of the history", flags.out);
   }
   const auto time = parse_at(flags.at);
   if (!time) {

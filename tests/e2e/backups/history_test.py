@@ -213,6 +213,19 @@ class Files(HistoryTest):
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn("No space left", done.stderr)
 
+    def test_a_replay_needs_a_directory_and_replaces_none_of_its_files(self):
+        self.ask("SET", "k", "v")
+        self.follow()
+        path = self.follower.path
+        for source, out, text in (("", self.past, "must name a directory"),
+                                  (path, path / "base-000001.backup", "a file of the history"),
+                                  (path, path / "log-000001.history", "a file of the history")):
+            done = run("backup", "-p", self.cluster.port(1), "--from", source, "--at", "latest",
+                       "--out", out, check=False)
+            self.assertEqual(done.returncode, 2, done.stderr)
+            self.assertIn(text, done.stderr)
+        self.expect_keys(None, 1)
+
     def test_a_second_follower_of_a_directory_is_refused(self):
         self.follow()
         done = run("backup", "--follow", self.follower.path, "-p", self.cluster.port(1),
