@@ -61,10 +61,11 @@ std::optional<Error> PlainRecords::apply(Partition& partition, const WriteReques
   } else {
     row = {};
   }
-  Context seen = request.seen ? *request.seen : row.context;
+  Context sent = request.seen ? *request.seen : Context();
   if (partition.config.causal && request.seen) {
-    partition.cover.leave_own(seen, row);
+    partition.cover.leave_own(sent, row);
   }
+  const Context& seen = request.seen ? sent : row.context;
   if (std::max(seen.of(self_.id), row.context.of(self_.id)) > self_.clock.counter()) {
     return Error{ErrorCode::kGeneric,
                  "the context refers to writes of this node that do not exist"};

@@ -226,7 +226,9 @@ void put(Row& row, Sibling fresh, const Context& seen) {
                                   return !KVORUM_MUTANT(kKeepSeen) && seen.covers(sibling.dot);
                                 }),
                  siblings.end());
-  row.context.merge(seen);
+  if (&seen != &row.context) {  // a write without a context passes the row's own
+    row.context.merge(seen);
+  }
   row.context.add(fresh.dot);
   siblings.insert(std::lower_bound(siblings.begin(), siblings.end(), fresh, before),
                   std::move(fresh));

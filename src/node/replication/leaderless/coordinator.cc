@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "base/short_bytes.h"
 #include "commands/commands.h"
 #include "dynamo/core.h"
 #include "model/levels/receipt.h"
@@ -12,6 +13,24 @@ namespace {
 
 constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a held command keeps
 
+// Copies the arguments into `storage`, and points the command to the copies.
+void store_arguments(Command& command, Bytes& storage) {
+  std::size_t bytes = 0;
+  for (const auto arg : command.args) {
+    bytes += arg.size();
+  }
+  if (storage.size() < bytes) {
+    storage.clear();
+    storage.resize(bytes);
+  }
+  char* at = storage.data();
+  for (auto& arg : command.args) {
+    char* const end = copy_short(arg, at);
+    arg = ByteView(at, arg.size());
+    at = end;
+  }
+}
+
 }  // namespace
 
 void Coordinator::bind(Handlers& handlers) {
@@ -21,9 +40,8 @@ void Coordinator::bind(Handlers& handlers) {
 void Coordinator::hold(const Session& session, Pending&& pending, const Command& command) {
   Held& held = held_[held_count_++];
   held.conn = session.id;
-  held.pending = std::move(pending);
-  held.command.clear();
-  encode(command, held.command);
+  held.pending.emplace(std::move(pending));
+  store_arguments(held.command.emplace(command), held.arguments);
   if (held_count_ == held_.size()) {
     flush();
   }
@@ -62,20 +80,20 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
 
 void Coordinator::enqueue_held() {
   const auto count = std::exchange(held_count_, 0);
-  std::array<Command, dynamo::Table::kFetch> commands;
   std::array<dynamo::Core::Wanted, dynamo::Table::kFetch> rows;
   for (std::size_t i = 0; i < count; ++i) {
-    commands[i] = decoded(held_[i].command);
-    rows[i] = {held_[i].pending.as<LeaderlessOperation>()->terms().partition, commands[i].args[0]};
+    const auto& held = held_[i];
+    rows[i] = {held.pending->as<LeaderlessOperation>()->terms().partition, held.command->args[0]};
   }
   deps_.leaderless.core().fetch({rows.data(), count});
   for (std::size_t i = 0; i < count; ++i) {
     auto& held = held_[i];
-    // A request that is answered at once is not moved from, and its slot would keep the charge.
-    auto pending = std::move(held.pending);
-    deps_.pipeline.enqueue(*deps_.sessions.find(held.conn), std::move(pending), commands[i]);
-    if (held.command.capacity() > kHeldBytes) {
-      Bytes().swap(held.command);
+    auto& session = *deps_.sessions.find(held.conn);
+    deps_.pipeline.enqueue(session, std::move(*held.pending), *held.command);
+    held.pending.reset();  // a request that was answered at once still has its charge
+    held.command.reset();
+    if (held.arguments.capacity() > kHeldBytes) {
+      Bytes().swap(held.arguments);
     }
   }
 }

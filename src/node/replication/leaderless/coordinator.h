@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -76,8 +77,9 @@ class Coordinator {
  private:
   struct Held {
     ConnId conn;
-    Pending pending;
-    Bytes command;  // keeps its capacity
+    std::optional<Pending> pending;
+    std::optional<Command> command;  // points into `arguments`
+    Bytes arguments;                 // keeps its capacity
   };
 
   void tick();

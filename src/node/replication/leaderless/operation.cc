@@ -168,14 +168,14 @@ Result<void> LeaderlessOperation::begin(Session& session, const Command& command
   if (writes() && table_version_ != deps_.leaderless.table().version && follows_policies(terms_)) {
     raise_to_current_policies(session, command);
   }
-  syncs_ = all_sync(*deps_.keyspaces.of(session));
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  syncs_ = all_sync(keyspace);
   std::function<Counts(std::size_t)> counts_of;
   if (mixed_ != nullptr) {
     counts_of = [this, &session](std::size_t key) {
       return counts(session, mixed_->levels[mixed_->of_key[key]]);
     };
   }
-  const auto& keyspace = *deps_.keyspaces.of(session);
   auto& requests = deps_.leaderless.requests();
   const auto now = deps_.clock.now();
   if (terms_.has_blocks) {
@@ -330,7 +330,7 @@ void LeaderlessOperation::reply(Session& session) {
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, request.results, syncs_ && keyspace != nullptr && all_sync(*keyspace));
+  fill_receipt(session, keyspace, request.results);
   if (const auto failed = failure_of(command, request.results)) {
     session.receipt.outcome = outcome_of(failed->code);
     session.receipt.path = Path::kNone;
@@ -414,13 +414,13 @@ Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) c
 }
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
+  const auto* keyspace = deps_.keyspaces.of(session);
   // A placement that came after the level was resolved may have more replicas.
-  if (terms_.met.r != 1 ||
-      (deps_.keyspaces.of(session)->n > 1 && share_in(terms_) != Share::kCount)) {
+  if (terms_.met.r != 1 || (keyspace->n > 1 && share_in(terms_) != Share::kCount)) {
     return false;
   }
   if (deps_.sessions.memory().is_half_full() &&
-      value_bytes(*deps_.keyspaces.of(session), command) >= kLargeReadBytes) {
+      value_bytes(*keyspace, command) >= kLargeReadBytes) {
     return false;  // it has to wait for client memory
   }
   if (terms_.merges) {
@@ -457,7 +457,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   if (followed_ != nullptr) [[unlikely]] {
     note_version(session, *row, {}, followed_->keys.front());
   }
-  if (keeps_siblings(deps_.keyspaces.of(session))) {
+  if (keeps_siblings(keyspace)) {
     session.leaderless.context =
         dynamo::context_of_read(*row, returns_whole_values(command.op), now);
   } else {
@@ -482,7 +482,7 @@ bool LeaderlessOperation::query_at_once(Session& session, const Command& command
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, {result, 1}, false);
+  fill_receipt(session, deps_.keyspaces.of(session), {result, 1});
   session.receipt.path = Path::kLocal;
   session.receipt.replicas = 1;
   session.receipt.coordinator = deps_.runtime.self();
@@ -501,8 +501,8 @@ std::uint64_t LeaderlessOperation::context_key(KeyspaceId keyspace) const {
              : 0;
 }
 
-void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo::Result> results,
-                                       bool fsynced) {
+void LeaderlessOperation::fill_receipt(Session& session, const Keyspace* keyspace,
+                                       std::span<const dynamo::Result> results) {
   const auto& result = results.front();
   auto& receipt = session.receipt;
   receipt = this->receipt();
@@ -511,7 +511,8 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt.decided_locally = terms_.decides_locally;
   receipt.path = Path::kCoordinator;
   receipt.coordinator = result.coordinator;
-  receipt.durable = deps_.runtime.options().durable && fsynced;
+  receipt.durable =
+      deps_.runtime.options().durable && syncs_ && keyspace != nullptr && all_sync(*keyspace);
   receipt.wrote = writes() && result.dot.counter != 0;
   const auto now = deps_.tokens.time_of(session, terms_);
   const auto live = look(result.row, row_of(result, now).time);
@@ -543,7 +544,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
     }
   }
   session.leaderless.context_key = context_key(session.keyspace);
-  if (!keeps_siblings(deps_.keyspaces.of(session))) {
+  if (!keeps_siblings(keyspace)) {
     session.leaderless.context = result.row.context;
   } else if (writes() && results.size() == 1) {
     session.leaderless.context = dynamo::context_of_write(result, seen_, now);

@@ -131,7 +131,9 @@ class LeaderlessOperation final : public DataRequest {
   bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
   // The hash that the reply's context carries; 0 if the command has several keys.
   std::uint64_t context_key(KeyspaceId keyspace) const;
-  void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
+  // `keyspace` is null if it was dropped.
+  void fill_receipt(Session& session, const Keyspace* keyspace,
+                    std::span<const dynamo::Result> results);
   // Without a stamp. Empty if the partition's epoch may have changed since the request arrived.
   LwwPosition position_in(const Session& session, PartitionId partition, const Terms& terms,
                           bool is_write) const;
