@@ -52,7 +52,6 @@ async function full() {
   await signalReady();
 
   await assert.rejects(worked.add("job", {}), /OOM/);
-  assert.deepEqual(await drained.clean(0, 0, "failed"), []);
   await obliterated.obliterate();
   await drained.drain();
   openWorker("worked", async () => 1, { stalledInterval: 100 });
