@@ -94,21 +94,18 @@ class Forming(unittest.TestCase):
                      "the value everywhere")
 
     def test_two_of_three_wiped_nodes_join_the_one_that_has_the_data(self):
-        def names_the_cause(node, words):
-            """A node refuses from its start, but learns the cause from the others."""
-            refusal = self.machines.refusal(node, *words)
-            self.assertRegex(refusal, "^(NOLEADER|LOADING) ")
-            return "nodes 2 and 3 started with an empty data directory" in refusal
-
         self.form()
         for node in (2, 3):
             self.machines.kill(node)
             os.rename(self.machines.data(node), self.machines.data(node) + ".old")
         for node in (2, 3):
             self.machines.start(node)
-        for node in (1, 2, 3):
-            for words in (("GET", "k"), ("SET", "k", "w")):
-                wait_for(lambda n=node, w=words: names_the_cause(n, w), f"the cause at node {node}")
+        for words in (("GET", "k"), ("SET", "k", "w")):
+            self.assertRegex(self.machines.refusal(1, *words),
+                             "^NOLEADER nodes 2 and 3 started with an empty data directory")
+            # If node 1 was still leading, a wiped node cannot tell whether the other one may vote.
+            for node in (2, 3):
+                self.assertRegex(self.machines.refusal(node, *words), "^(NOLEADER|LOADING) ")
         self.assertEqual(self.machines.ask(1, "KV.AT", "prefix", "GET", "k"), "v")
         for node in (2, 3):
             self.machines.kill(node)
