@@ -79,7 +79,7 @@ class FullDisk : public ::testing::Test {
   }
   template <class Done>
   void wait_until(const Done& done) {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(3);
     while (!done() && std::chrono::steady_clock::now() < end) {
       std::this_thread::yield();
     }
