@@ -169,9 +169,7 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
   if (keyspace.transition) {
     out += fmt::format("+transition {}\n", encode_transition(*keyspace.transition));
   }
-  if (keyspace.split) {
-    out += fmt::format("+split {}\n", encode(*keyspace.split));
-  }
+  out += encode_splits(keyspace);
 }
 
 bool decode_policy(ByteView line, Keyspace& keyspace) {
@@ -202,9 +200,8 @@ bool decode_policy(ByteView line, Keyspace& keyspace) {
   if (kind == "+maxmemory") {
     return decode_limit(line, keyspace);
   }
-  if (kind == "+split") {
-    keyspace.split = decode_split(line, keyspace);
-    return keyspace.split.has_value();
+  if (kind == "+split" || kind == "+former") {
+    return kind == "+split" ? decode_split(line, keyspace) : decode_former_layout(line, keyspace);
   }
   if (kind == "+transition") {
     keyspace.transition = decode_transition(line);
@@ -398,12 +395,6 @@ std::string durability_word(const Keyspace& keyspace) {
   return keyspace.flush_ms == 0 ? "fsync" : fmt::format("interval:{}ms", keyspace.flush_ms);
 }
 
-bool KeyspaceTable::is_reserved(PartitionId id) const {
-  return std::ranges::any_of(keyspaces, [id](const Keyspace& keyspace) {
-    return keyspace.split && keyspace.split->reserves(id);
-  });
-}
-
 Keyspace& KeyspaceTable::add(Keyspace keyspace) {
   std::optional<KeyspaceId> id;
   if (keyspace.id != KeyspaceId(0) && find(keyspace.id) == nullptr) {
@@ -558,8 +549,8 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     const auto name = option.substr(0, option.find('='));
     if (name == "partitions") {
       return fail(ErrorCode::kGeneric,
-                  "'partitions' is fixed when a keyspace is created; restore a backup with kvorum "
-                  "restore --partitions, or into a new keyspace with kvorum import --only-db");
+                  "ALTER cannot change 'partitions'; use KV.KEYSPACE SPLIT for an ordered keyspace, "
+                  "or import a backup into a new keyspace with kvorum import --only-db");
     }
     if (name == "n" || name == "conflict" || name == "id" || name == "ordered" ||
         name == "leaderless") {

@@ -65,6 +65,7 @@ struct Keyspace {
   EvictionPolicy eviction;
   bool importing = false;  // an unfinished import has closed it to other clients
   std::optional<Split> split;
+  std::vector<FormerLayout> former_layouts;  // one for each finished split, the oldest first
   // The rest: leaderless ones alone.
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
@@ -97,6 +98,15 @@ struct Keyspace {
   }
   bool has(PartitionId partition) const {
     return partition >= first_partition && partition.value() - first_partition.value() < partitions;
+  }
+  // Whether a split has replaced that partition of it.
+  bool had(PartitionId partition) const {
+    return std::ranges::any_of(former_layouts,
+                               [partition](const FormerLayout& one) { return one.has(partition); });
+  }
+  // Its first partition when it was created. No other keyspace ever has the same.
+  PartitionId original_partition() const {
+    return former_layouts.empty() ? first_partition : former_layouts.front().first;
   }
   // Leaderless: who holds a partition. Until the placement is stored, the i-th partition begins at
   // the i-th of the cluster's founders, so that all hold as many, give or take n.
@@ -142,6 +152,8 @@ struct KeyspaceTable {
   const Keyspace* find(ByteView name_or_number) const;
   // Whether the id is that of a child in a running split.
   bool is_reserved(PartitionId id) const;
+  // The keyspace in which a split has replaced that partition, or null.
+  const Keyspace* successor_of(PartitionId parent) const;
   // Gives it its partitions. Unless it has an unused number, it gets the one in its name if that is
   // free, or else the next one.
   Keyspace& add(Keyspace keyspace);

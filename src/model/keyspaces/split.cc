@@ -15,7 +15,7 @@
 namespace kvorum {
 namespace {
 
-constexpr std::array<ByteView, 3> kSplitPhaseNames{"plan", "cancelled", "copy"};
+constexpr std::array<ByteView, 5> kSplitPhaseNames{"plan", "cancelled", "copy", "hold", "seal"};
 constexpr std::size_t kMaxShownOptionBytes = 64;
 
 Result<void> check_split(const Keyspace& keyspace, const Split& split) {
@@ -41,6 +41,12 @@ Result<void> check_split(const Keyspace& keyspace, const Split& split) {
   return {};
 }
 
+Bytes split_line(const Split& split) {
+  return fmt::format("{} {} {} {} {} {} {} {} {}", split.plan, split.partitions,
+                     log_field(split.scope), to_string(split.phase), split.first_child.value(),
+                     split.members, split.placement, split.holds, log_field(split.reason));
+}
+
 }  // namespace
 
 ByteView to_string(SplitPhase phase) { return kSplitPhaseNames.at(std::to_underlying(phase)); }
@@ -49,12 +55,31 @@ void Split::cancel(ByteView why) {
   phase = SplitPhase::kCancelled;
   first_child = PartitionId();
   members = placement = 0;
+  holds = 0;
   reason = printable(why);
+}
+
+bool KeyspaceTable::is_reserved(PartitionId id) const {
+  return std::ranges::any_of(keyspaces, [id](const Keyspace& keyspace) {
+    return keyspace.split && keyspace.split->reserves(id);
+  });
+}
+
+const Keyspace* KeyspaceTable::successor_of(PartitionId parent) const {
+  const auto found = std::ranges::find_if(
+      keyspaces, [parent](const Keyspace& keyspace) { return keyspace.had(parent); });
+  return found == keyspaces.end() ? nullptr : &*found;
 }
 
 Keyspace after_split(const Keyspace& keyspace) {
   auto after = keyspace;
   const auto split = std::exchange(after.split, std::nullopt).value_or(Split());
+  after.former_layouts.push_back({keyspace.first_partition, keyspace.partitions});
+  for (auto* const sets : {&after.placement.replicas, &after.placement.others}) {
+    for (const auto& nodes : std::exchange(*sets, {})) {
+      sets->insert(sets->end(), split.partitions / keyspace.partitions, nodes);
+    }
+  }
   after.first_partition = split.first_child;
   after.partitions = split.partitions;
   if (!split.scope.empty()) {
@@ -81,13 +106,22 @@ Result<Split> parse_split(const Keyspace& keyspace, std::span<const ByteView> op
   return check_split(keyspace, split).transform([&] { return split; });
 }
 
-Bytes encode(const Split& split) {
-  return fmt::format("{} {} {} {} {} {} {} {}", split.plan, split.partitions,
-                     log_field(split.scope), to_string(split.phase), split.first_child.value(),
-                     split.members, split.placement, log_field(split.reason));
+Bytes encode_splits(const Keyspace& keyspace) {
+  Bytes out;
+  for (const auto& layout : keyspace.former_layouts) {
+    out += fmt::format("+former {} {}\n", layout.first.value(), layout.partitions);
+  }
+  return keyspace.split ? fmt::format("{}+split {}\n", out, split_line(*keyspace.split)) : out;
 }
 
-std::optional<Split> decode_split(ByteView line, const Keyspace& keyspace) {
+bool decode_former_layout(ByteView line, Keyspace& keyspace) {
+  const auto first = parse_number<std::uint32_t>(take_until(line, ' '));
+  const auto partitions = parse_number<std::uint32_t>(line).value_or(0);
+  keyspace.former_layouts.push_back({PartitionId(first.value_or(0)), partitions});
+  return first && partitions != 0 && keyspace.partitions % partitions == 0;
+}
+
+bool decode_split(ByteView line, Keyspace& keyspace) {
   const auto next = [&line] { return take_until(line, ' '); };
   const auto whole = line;
   Split split;
@@ -96,17 +130,18 @@ std::optional<Split> decode_split(ByteView line, const Keyspace& keyspace) {
   split.scope = read_log_field(next()).value_or(Bytes());
   const auto* const phase = std::ranges::find(kSplitPhaseNames, next());
   if (phase == kSplitPhaseNames.end()) {
-    return std::nullopt;
+    return false;
   }
   split.phase = static_cast<SplitPhase>(phase - kSplitPhaseNames.begin());
   split.first_child = PartitionId(parse_number<std::uint32_t>(next()).value_or(0));
   split.members = parse_number<std::uint64_t>(next()).value_or(0);
   split.placement = parse_number<std::uint64_t>(next()).value_or(0);
+  split.holds = parse_number<std::uint32_t>(next()).value_or(0);
   split.reason = read_log_field(next()).value_or(Bytes());
   // A malformed field is encoded differently.
-  const bool is_valid = encode(split) == whole && check_split(keyspace, split) &&
-                        split.is_running() == (split.first_child != PartitionId());
-  return is_valid ? std::optional(split) : std::nullopt;
+  keyspace.split = split;
+  return split_line(split) == whole && check_split(keyspace, split) &&
+         split.is_running() == (split.first_child != PartitionId());
 }
 
 }  // namespace kvorum

@@ -19,6 +19,8 @@ enum class SplitPhase : std::uint8_t {
   kPlan,       // nodes only count commands
   kCancelled,  // the same, after an attempt has failed
   kCopy,       // the replicas copy their records to the children
+  kHold,       // nodes hold new commands, and finish their writes
+  kSeal,       // the same, while the parents end their logs and the replicas store the children
 };
 ByteView to_string(SplitPhase phase);
 
@@ -34,9 +36,11 @@ struct Split {
   PartitionId first_child;
   std::uint64_t members = 0;    // the version of the member list at its start
   std::uint64_t placement = 0;  // the number of the placement at its start
+  std::uint32_t holds = 0;      // how many have begun, so it identifies the current one
   std::string reason;           // for kCancelled
 
   bool is_running() const { return phase >= SplitPhase::kCopy; }
+  bool holds_commands() const { return phase >= SplitPhase::kHold; }
   bool reserves(PartitionId id) const {
     return is_running() && id >= first_child && id.value() - first_child.value() < partitions;
   }
@@ -45,14 +49,26 @@ struct Split {
   friend bool operator==(const Split&, const Split&) = default;
 };
 
-// The keyspace, which must have a plan, with the partitions and the scope of that plan.
+// The partitions that a keyspace had before a split.
+struct FormerLayout {
+  PartitionId first;
+  std::uint32_t partitions = 0;
+
+  bool has(PartitionId id) const { return id >= first && id.value() - first.value() < partitions; }
+  friend bool operator==(const FormerLayout&, const FormerLayout&) = default;
+};
+
+// The keyspace, which must have a plan, with the partitions and the scope of that plan. Children
+// keep their parent's nodes.
 Keyspace after_split(const Keyspace& keyspace);
 
 // The options of KV.KEYSPACE SPLIT name PLAN: partitions=N [scope=S].
 Result<Split> parse_split(const Keyspace& keyspace, std::span<const ByteView> options);
 
-// A line of the keyspace table, without its "+split ".
-Bytes encode(const Split& split);
-std::optional<Split> decode_split(ByteView line, const Keyspace& keyspace);
+// The keyspace table's lines for the plan, "+split", and for the former layouts, "+former".
+Bytes encode_splits(const Keyspace& keyspace);
+// These take a line without its first word. False: it is malformed.
+bool decode_split(ByteView line, Keyspace& keyspace);
+bool decode_former_layout(ByteView line, Keyspace& keyspace);
 
 }  // namespace kvorum

@@ -15,7 +15,7 @@
 namespace kvorum::node {
 namespace {
 
-constexpr FeatureVersion kSplitsSince(kPreviewVersion);
+constexpr FeatureVersion kSplitsSince(22);
 
 std::optional<SplitChange::Action> parse_split_action(Args args) {
   using enum SplitChange::Action;
