@@ -29,6 +29,14 @@ void reply_readable_keys(const Session& session, const Authorizer& authorizer, A
   }
 }
 
+bool is_named_by_rule(const access::Users& users, KeyspaceId id) {
+  return std::ranges::any_of(users.all, [id](const auto& named) {
+    return std::ranges::any_of(named.second.selectors, [id](const access::Selector& selector) {
+      return selector.databases.numbers.contains(id.value());
+    });
+  });
+}
+
 }  // namespace
 
 AuthModule::AuthModule(const Deps& deps)
@@ -39,6 +47,8 @@ AuthModule::AuthModule(const Deps& deps)
       authorizer({deps.runtime, deps.cluster.metadata, deps.cluster.health, users, quotas, denials,
                   deps.sessions}),
       acl(deps.runtime, users, denials, authorizer) {
+  deps.cluster.keyspaces.reserve_numbers(
+      [this](KeyspaceId id) { return is_named_by_rule(users.directory().applied(), id); });
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kAuth, Handler::kHello}) {
     handlers.on_request(

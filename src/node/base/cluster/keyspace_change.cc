@@ -177,6 +177,9 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
                     keyspace.id.value(), keyspace.name, keyspace.name);
       }
     }
+    while (table.find(table.next_id) != nullptr || is_reserved_(table.next_id)) {
+      table.next_id = table.next_id.next();
+    }
     return assign_nodes(table.add(keyspace_), table.members).transform([&] { return table; });
   }
   if (found == nullptr) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -27,6 +28,10 @@ class KeyspaceChange final : public MetadataChange {
         action_(action),
         keyspace_(std::move(keyspace)) {}
 
+  // For kCreate: the numbers that it may use only on request.
+  using IsReserved = std::function<bool(KeyspaceId)>;
+  void skip_numbers(IsReserved is_reserved) { is_reserved_ = std::move(is_reserved); }
+
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
@@ -42,6 +47,7 @@ class KeyspaceChange final : public MetadataChange {
 
   Action action_;
   Keyspace keyspace_;
+  IsReserved is_reserved_ = [](KeyspaceId) { return false; };
   std::vector<NodeId> replicas_;  // flushed_replicas() of the proposed table
   bool is_late_ = false;
 };

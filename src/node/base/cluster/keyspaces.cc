@@ -204,8 +204,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
         !fits) {
       return std::unexpected(std::move(fits.error()));
     }
-    return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
-                                            std::move(*keyspace));
+    auto change = std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
+                                                   std::move(*keyspace));
+    change->skip_numbers(is_reserved_);
+    return change;
   }
   if (word == "ALTER" && args.size() > 3) {
     const auto places = [](ByteView option) { return option.starts_with("replicas="); };

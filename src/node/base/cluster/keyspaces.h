@@ -40,6 +40,10 @@ class Keyspaces {
   // The check may refuse a new keyspace.
   using CreateCheck = std::function<Result<void>(const Keyspace&)>;
   void on_create(CreateCheck check) { check_create_ = std::move(check); }
+  // A new keyspace gets such a number only on request.
+  void reserve_numbers(std::function<bool(KeyspaceId)> is_reserved) {
+    is_reserved_ = std::move(is_reserved);
+  }
   void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
   // For ALTER with replicas=.
   void on_place(Handlers::Factory factory) { place_ = std::move(factory); }
@@ -94,6 +98,7 @@ class Keyspaces {
   SplitLookup describe_split_ = [](const Keyspace&) { return Fields(); };
   LeaderLookup leader_of_ = [](PartitionId) { return NodeId(); };
   UsageLookup usage_of_ = [](const Keyspace&) { return Usage(); };
+  std::function<bool(KeyspaceId)> is_reserved_ = [](KeyspaceId) { return false; };
   CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
 };
 

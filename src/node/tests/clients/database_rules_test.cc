@@ -58,6 +58,15 @@ TEST_F(DatabaseRules, EveryUserLearnsItsOwnPermissionsWithoutADenial) {
   EXPECT_THAT(cluster.ask(2, "INFO permissions"), Not(testing::HasSubstr("allowed=0")));
 }
 
+TEST_F(DatabaseRules, ANumberThatARuleNamesIsUsedOnlyOnRequest) {
+  admin("ACL SETUSER old on >pw ~* +@all db=3,5");
+  admin("KV.KEYSPACE CREATE between id=4");
+  admin("KV.KEYSPACE CREATE payroll");
+  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE DESCRIBE payroll"), HasSubstr("\"id\" 6 "));
+  admin("KV.KEYSPACE CREATE meant id=3");
+  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE DESCRIBE meant"), HasSubstr("\"id\" 3 "));
+}
+
 TEST_F(DatabaseRules, DenyEveryUseOfTheSelectedDatabase) {
   auto client = log_in("main");
   for (const auto* line : {"GET secret",
