@@ -15,6 +15,8 @@ namespace {
 constexpr ByteView kPasswordSettingRecord = "requirepass";
 constexpr ByteView kFirstPasswordSettingRecord = "requirepass-first";
 constexpr std::size_t kMaxEarlierPasswords = 16;
+// Follows the hash in a setting's record, unless 0.9.0 wrote that. 0.9.0 ignores it.
+constexpr char kKeepsHistory = 1;
 
 // Newest first. Each earlier one is between a node id and a flag, which are 0 unless 0.8.0 or an
 // older release has recorded that node's setting.
@@ -77,16 +79,18 @@ Result<std::optional<Bytes>> read_password_setting(const store::Store& store) {
 }
 
 store::Operation put_password_setting(ByteView hash) {
-  return store::PutRecord{Bytes(kPasswordSettingRecord), encode_cluster_password(hash)};
+  return store::PutRecord{Bytes(kPasswordSettingRecord),
+                          encode_cluster_password(hash) + kKeepsHistory};
 }
 
 // Removing the setting is no edit, so a later value replaces the one before the removal.
 Result<void> PasswordSetting::open(const store::Store& store) {
-  auto previous = read_password_setting(store);
-  if (!previous) {
-    return std::unexpected(previous.error());
+  const auto stored = store.record(kPasswordSettingRecord);
+  if (!stored) {
+    return std::unexpected(stored.error());
   }
-  previous_ = std::move(*previous);
+  previous_ = stored->and_then(decode_cluster_password);
+  predates_history_ = previous_ && *stored == encode_cluster_password(*previous_);
   is_pending_ = !previous_ || (!hash_.empty() && hash_ != *previous_);
   if (previous_ || hash_.empty()) {
     return {};
@@ -109,23 +113,34 @@ bool PasswordSetting::is_in_force(const access::User& user) const {
   return has_password(user, hash_);
 }
 
+bool PasswordSetting::was_current(const access::User& user, ByteView record) const {
+  return previous_ && (*previous_ == decode_cluster_password(record).value_or(Bytes()) ||
+                       has_password(user, *previous_));
+}
+
+// If the record has the previous setting, it also has all passwords since then.
+bool PasswordSetting::may_be_outdated(const access::User& user, ByteView record) const {
+  return is_first_ || (predates_history_ && previous_ && !was_current(user, record) &&
+                       !has_seen_password(record, *previous_));
+}
+
 bool PasswordSetting::replaces(const access::User& user, ByteView record) const {
   if (!is_pending_ || hash_.empty() || user.passwords == std::vector{hash_} ||
       (proposed_over_ && *proposed_over_ != user.passwords)) {
     return false;
   }
-  if (!is_first_ && !is_in_force(user) && !has_seen_password(record, hash_) &&
+  if (!may_be_outdated(user, record) && !is_in_force(user) && !has_seen_password(record, hash_) &&
       !KVORUM_MUTANT(kUnseenPasswordIgnored)) {
     return true;
   }
   const auto recorded = decode_cluster_password(record).value_or(Bytes());
-  const bool was_current = previous_ && (*previous_ == recorded || has_password(user, *previous_));
-  return user.passwords.empty() || (was_current && hash_ != recorded);
+  return user.passwords.empty() || (was_current(user, record) && hash_ != recorded);
 }
 
 bool PasswordSetting::conflicts(const access::User& user, ByteView record) const {
-  return is_first_ && !proposed_over_ && !user.passwords.empty() && !is_in_force(user) &&
-         !has_seen_password(record, hash_) && !KVORUM_MUTANT(kFirstPasswordIgnored);
+  return is_pending_ && may_be_outdated(user, record) && !proposed_over_ &&
+         !user.passwords.empty() && !is_in_force(user) && !has_seen_password(record, hash_) &&
+         !KVORUM_MUTANT(kFirstPasswordIgnored);
 }
 
 access::Users PasswordSetting::applied_to(access::Users users) const {

@@ -29,7 +29,7 @@ store::Operation put_password_setting(ByteView hash);
 
 // A setting is pending from a start with a new value until the cluster has applied or declined it.
 // The cluster declines only a password that it has seen. One that it has never seen applies, except
-// that a new data directory cannot replace a password: its node stops instead.
+// if it may be an old one that the cluster does not remember: the node then stops instead.
 class PasswordSetting {
  public:
   explicit PasswordSetting(Bytes hash) : hash_(std::move(hash)) {}
@@ -51,11 +51,15 @@ class PasswordSetting {
   void persist(store::Batch& batch);
 
  private:
+  bool was_current(const access::User& user, ByteView record) const;
+  bool may_be_outdated(const access::User& user, ByteView record) const;
+
   Bytes hash_;
   std::optional<Bytes> previous_;  // nothing: the directory is empty, or of 0.8.0 or earlier
   bool is_pending_ = false;
   bool is_first_ = false;  // of a new directory
   bool is_mark_due_ = false;
+  bool predates_history_ = false;  // 0.9.0 stored previous_, and kept no earlier passwords
   std::optional<std::vector<Bytes>> proposed_over_;
 };
 

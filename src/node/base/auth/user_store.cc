@@ -26,8 +26,10 @@ constexpr ByteView kSettingNotInForce =
     "requirepass in this node's configuration is not the cluster's password, which was changed "
     "elsewhere and stays: put that one in the configuration";
 constexpr ByteView kSettingConflicts =
-    "requirepass in this node's configuration is not the cluster's password, and a node with a new "
-    "data directory cannot change that: put the cluster's password in the configuration";
+    "requirepass in this node's configuration is not the cluster's password, and a node that is "
+    "new "
+    "or has missed a password change cannot replace it: put the cluster's password in the "
+    "configuration";
 
 }  // namespace
 

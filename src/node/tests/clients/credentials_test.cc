@@ -227,6 +227,28 @@ TEST_F(Credentials, AnUnseenPasswordStopsANewDirectoryAtEachStart) {
   EXPECT_EQ(ask(3, {"AUTH a", "GET k"}), "nil");
 }
 
+TEST_F(Credentials, ANodeThatMissedUnrecordedPasswordsCannotBringOneBack) {
+  const auto store_as_last_release = [this](std::uint32_t id, const std::string& password) {
+    cluster_.crash(id);
+    store::Batch batch;
+    batch.sync = true;
+    batch.operations.emplace_back(
+        store::PutRecord{"requirepass", encode_cluster_password(access::hash_password(password))});
+    ASSERT_TRUE(cluster_.node(id).store->write({&batch}));
+  };
+  start(all_, "c");  // as if it had been "a" and then "b" under 0.9.0
+  store_as_last_release(3, "a");
+  cluster_.node(3).may_stop = true;
+  start({3}, "b");
+  ASSERT_EQ(cluster_.node(3).node, nullptr);
+  EXPECT_THAT(cluster_.node(3).out.fatal, HasSubstr("has missed a password change"));
+  EXPECT_EQ(ask(1, {"AUTH c"}), "OK");
+  start({3}, "c");
+  store_as_last_release(2, "c");
+  start({2}, "d");
+  EXPECT_EQ(ask(3, {"AUTH d"}), "OK") << "a node that was up to date changes the password";
+}
+
 TEST(ClusterPassword, KeepsSixteenEarlierPasswords) {
   Bytes record;
   for (int number = 0; number < 18; ++number) {
