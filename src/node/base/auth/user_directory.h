@@ -15,7 +15,10 @@ namespace kvorum::node {
 
 // The reply to a request that depends on the users, while they are not known.
 inline Error users_unknown() {
-  return {ErrorCode::kLoading, "this node has not received the cluster's users yet"};
+  return {
+      ErrorCode::kLoading,
+      "this node has not received the cluster's users yet; if that lasts, most nodes may be down "
+      "or have lost their disks: run `kvorum status` against a node that has its data"};
 }
 
 class UserDirectory {

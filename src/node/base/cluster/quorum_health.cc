@@ -116,9 +116,11 @@ Error QuorumHealth::no_leader() const {
 
 Error QuorumHealth::not_formed() const {
   const auto why = diagnosis();
-  const auto* const wait = bootstrap_.formation() && !bootstrap_.may_vote()
-                               ? "this node is receiving the cluster's data; try again in a moment"
-                               : "the cluster is bootstrapping; try again in a moment";
+  const auto* const wait =
+      bootstrap_.formation() && !bootstrap_.may_vote()
+          ? "this node is receiving the cluster's data; if that lasts, most nodes may have lost "
+            "their disks: run `kvorum status` against a node that has its data"
+          : "the cluster is bootstrapping; try again in a moment";
   return {ErrorCode::kLoading, why.empty() ? wait : why};
 }
 
