@@ -82,6 +82,7 @@ class Raft::Core {
   Index config_index() const { return configs_.back().first; }
   bool can_stand() const;
   bool has_committed_vote() const;
+  bool may_be_rolled_back() const { return may_be_rolled_back_; }
   Tombstone tombstone() const;
   std::vector<Progress> progress() const;
 
@@ -311,6 +312,7 @@ class Raft::Core {
   std::optional<Incoming> incoming_;
   std::optional<Install> install_;
   bool is_loading_ = false;
+  bool may_be_rolled_back_ = false;
 
   // The turn's effects.
   std::vector<Message> send_now_;

@@ -194,8 +194,9 @@ void Raft::Core::become_leader() {
   leaseholders_.on_elected(configs_, options_.self, now_.mono);
   heartbeat_at_ = now_.mono + options_.heartbeat;  // the first entry goes out at once
   // Raft paper, section 8: entries of earlier terms commit with the first one of this term, and so
-  // do reads begin.
-  first_own_ = append_own(EntryType::kEmpty, share({}));
+  // do reads begin. A configuration in that place marks a possible loss, as in take_over().
+  first_own_ = may_be_rolled_back_ ? append_own(EntryType::kConfig, share(encode(config())))
+                                   : append_own(EntryType::kEmpty, share({}));
   peers_.clear();
   refresh_peers();
   trace("leads from {}", first_own_.value());

@@ -183,7 +183,8 @@ void Raft::Core::take_over(const Config& config, Term term, Now now) {
   CHECK(config.voters == std::vector{options_.self}, "one node takes over");
   now_ = now;
   become_follower(std::max(term, term_.next()), NodeId());
-  // No other configuration is the first entry of its term. Change feeds rely on that.
+  // Only after a possible loss does a term begin with a configuration. Change feeds rely on that.
+  may_be_rolled_back_ = false;
   append_own(EntryType::kConfig, share(encode(config)));
   become_candidate(true);
 }

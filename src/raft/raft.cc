@@ -108,6 +108,7 @@ const Config& Raft::config() const { return core_->config(); }
 Index Raft::config_index() const { return core_->config_index(); }
 bool Raft::votes() const { return core_->can_stand(); }
 bool Raft::has_committed_vote() const { return core_->has_committed_vote(); }
+bool Raft::may_be_rolled_back() const { return core_->may_be_rolled_back(); }
 std::vector<Progress> Raft::progress() const { return core_->progress(); }
 
 namespace {
@@ -134,7 +135,8 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
       log_(base_of(restored), restored.entries, restored.first_index,
            std::max(restored.hard.commit, restored.applied), restored.applied),
       last_stamp_(restored.last_stamp),
-      given_(restored.hard) {
+      given_(restored.hard),
+      may_be_rolled_back_(restored.is_copy) {
   const auto& deleted = restored.deleted;
   if (std::pair(deleted.term, deleted.vote) > std::pair(term_, vote_)) {
     given_.term = term_ = deleted.term;
@@ -382,6 +384,9 @@ void Raft::Core::drain(Output& out, Now now) {
   }
   drain_persist(out);
   out.send_now.swap(send_now_);
+  if (may_be_rolled_back_ && leader_ && log_.term_at(log_.commit()) == term_) {
+    may_be_rolled_back_ = false;
+  }
   reads_.release_held(log_.commit());
   reads_.drain(out);
   out.unled.swap(unled_);

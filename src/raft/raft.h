@@ -84,6 +84,7 @@ struct Restored {
   Index applied;        // what the state machine already has
   WallMs last_stamp;    // of the newest entry known, applied ones included
   Tombstone deleted;    // of an earlier replica on this node
+  bool is_copy = false;  // of a disk, so it may lack later entries
 };
 
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
@@ -279,6 +280,8 @@ class Raft {
   const Config& config() const;
   Index config_index() const;              // from where on it rules
   bool votes() const;                      // this node, as far as it knows
+  // Of Restored::is_copy: the whole group may have lost entries, until a leader commits its own.
+  bool may_be_rolled_back() const;
   bool has_committed_vote() const;         // no change that is still open affects its vote
   std::vector<Progress> progress() const;  // empty unless leader
 

@@ -292,7 +292,7 @@ std::optional<ByteView> changed_key(const StreamEntry& entry) {
 
 void mark_lost_changes(Table& table, const Entry& entry, Term previous, Version version,
                        WallMs now) {
-  // An elected leader begins its term with an empty entry, and Raft::take_over() with this type.
+  // A term begins with this type only after Raft::take_over(), or a start from copied directories.
   const bool is_recovery = entry.type == EntryType::kConfig && entry.term != previous;
   if (table.feed()->is_restored) {
     auto feed = *table.feed();

@@ -167,10 +167,10 @@ void CopyGuard::end_waiting() {
 bool CopyGuard::has_caught_up() const {
   return !deps_.partitions.any([this](const Partition& partition) {
     const auto promise = promises_.find(partition.id());
-    if (promise == promises_.end()) {
-      return false;
-    }
     const auto& group = partition.raft();
+    if (promise == promises_.end() || group.may_be_rolled_back()) {
+      return group.may_be_rolled_back();
+    }
     const auto& machine = partition.machine();
     const auto reached = partition.id() == kMetaPartition
                              ? std::pair(machine.applied_term(), machine.applied())

@@ -19,8 +19,8 @@
 
 namespace kvorum::node {
 
-// Invariant: the directory stays marked as a copy until its own logs have reached all promises, so
-// a restart before that begins again.
+// Invariant: the directory stays marked as a copy until its own logs have reached all promises and
+// each group has had a working leader, so a restart before that begins again.
 class CopyGuard {
  public:
   struct Deps {

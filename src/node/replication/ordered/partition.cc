@@ -11,6 +11,7 @@
 #include "kv/storage/feed_state.h"
 #include "kv/storage/table.h"
 #include "model/cluster/meta.h"
+#include "node/base/cluster/identity.h"
 #include "node/base/options.h"
 #include "node/replication/ordered/integrity/background_scan.h"
 
@@ -83,7 +84,9 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
                          restored)
       .and_then([&] { return load_log(store, id(), restored); })
       .and_then([&] { return checkpointer_.open(store); })
-      .and_then([&] {
+      .and_then([&] { return is_marked_as_copy(store, deps_.runtime.options().incarnation); })
+      .and_then([&](bool is_copy) {
+        restored.is_copy = is_copy && id() != kMetaPartition;  // which has no change feed
         group_.open(std::move(restored), std::bind_front(&SnapshotReceiver::verify, &snapshots_),
                     now);
         wake();

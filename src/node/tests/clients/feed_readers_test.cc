@@ -3,6 +3,7 @@
 
 #include "kv/commands/streams/stream_wait.h"
 #include "kv/rdb/export.h"
+#include "node/base/cluster/identity.h"
 #include "node/tests/feed_fixture.h"
 
 namespace kvorum::node::feed_readers_test {
@@ -43,6 +44,17 @@ class FeedReaders : public FeedFixture {
       EXPECT_THAT(feed_events(run(line)), ElementsAre("put later")) << line;
     }
     EXPECT_THAT(run(read_after(time + "-1")), StartsWith("-GAP"));
+  }
+  void restart_as_copies(const std::vector<std::uint32_t>& copied) {
+    for (const auto at : copied) {
+      cluster->crash(at);
+    }
+    for (const auto at : copied) {
+      const auto& node = cluster->node(at);
+      ASSERT_TRUE(identify(*node.store, ClusterId(7), node.id, node.incarnation, true));
+      cluster->start(at);
+    }
+    cluster->run_for(5s);
   }
   // Every replica has the whole feed, and appends to it.
   void expect_feed_continues(std::size_t entries) {
@@ -390,6 +402,31 @@ TEST_F(FeedReaders, ARecoveryGivesAGapAlthoughThePositionSurvives) {
   EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
               ElementsAre("put kept", "start"));
   expect_time_as_id();
+}
+
+TEST_F(FeedReaders, AStartFromCopiedDirectoriesGivesOneGap) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  expect_ok("XGROUP CREATE changes g $");
+  expect_ok("SET kept v");
+  const auto id = last_id();
+  restart_as_copies({1, 2, 3});
+  EXPECT_THAT(run(read_after(id)), StartsWith("-GAP"));
+  restart_all();
+  EXPECT_THAT(feed_events(run("XREADGROUP GROUP g one STREAMS changes >")),
+              ElementsAre("put kept", "start"));
+}
+
+TEST_F(FeedReaders, OneCopiedDirectoryInARunningClusterGivesNoGap) {
+  start_single();
+  expect_ok("KV.FEED CREATE changes");
+  expect_ok("SET kept v");
+  const auto id = last_id();
+  const auto copied = follower();
+  restart_as_copies({copied});
+  ASSERT_EQ(cluster->ask(copied, "KV.LEAD"), "OK");
+  expect_ok("SET later v");
+  EXPECT_THAT(feed_events(run(read_after(id))), ElementsAre("put later"));
 }
 
 TEST_F(FeedReaders, AFeedSurvivesRestartSnapshotRepairAndRecovery) {
