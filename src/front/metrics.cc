@@ -406,7 +406,9 @@ void add_staleness(const status::Fields& record, Families& families) {
   families.add({nullptr, "kvorum_staleness_seconds",
                 "Age of the newest moment up to which the replica has all writes of the source",
                 MetricType::Gauge},
-               seconds("staleness_usec"), labels);
+               label_value(record, "state") == "unknown" ? std::numeric_limits<double>::infinity()
+                                                         : seconds("staleness_usec"),
+               labels);
   families.add({nullptr, "kvorum_staleness_current",
                 "Whether the staleness is a recent measurement, and not a growing upper limit",
                 MetricType::Gauge},

@@ -21,6 +21,9 @@ function bar(usec) {
 
 /** @type {(cluster: Cluster, readings: Reading[]) => string} */
 function explain(cluster, readings) {
+  if (readings.some(({ state }) => state === "unknown")) {
+    return "not measured yet";
+  }
   if (readings.some(({ state }) => state === "unreported")) {
     return `no report reaches node ${cluster.home}`;
   }
@@ -40,7 +43,8 @@ function explain(cluster, readings) {
 function replicaRows(cluster, replica, readings) {
   /** @type {(field: "staleness_usec" | "recent" | "p50_usec" | "p99_usec") => number} */
   const worst = (field) => Math.max(...readings.map((reading) => reading[field] ?? 0));
-  const usec = worst("staleness_usec");
+  const isKnown = readings.every(({ state }) => state !== "unknown");
+  const usec = isKnown ? worst("staleness_usec") : Infinity;
   const isCurrent = readings.every(({ state }) => state === "current");
   const tone = !isCurrent ? "bad" : usec >= SLOW_USEC ? "warn" : "good";
   const writes = worst("recent") === 0 ? html("span.hint", "no samples")
@@ -48,7 +52,8 @@ function replicaRows(cluster, replica, readings) {
   return [
     html(`tr.${tone}`, { "data-replica": replica },
       html("td", `node\u00a0${replica}`), html("td.gauge", bar(usec)),
-      html("td.now", isCurrent ? "" : AT_MOST, duration(usec)), html("td.writes", writes)),
+      html("td.now", isKnown ? [isCurrent ? "" : AT_MOST, duration(usec)] : "unknown"),
+      html("td.writes", writes)),
     html("tr.why", html("td"), html("td", { colspan: 3 }, explain(cluster, readings)))];
 }
 

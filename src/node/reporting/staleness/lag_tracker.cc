@@ -98,7 +98,10 @@ StalenessReading LagTracker::read(const Stream& stream) const {
   using State = StalenessReading::State;
   const auto now = runtime_.now().mono;
   const auto [keyspace, source] = stream.series;
-  if (stream.delay == Duration::max() || now - stream.confirmed_arrived > kProbeOverdue) {
+  if (stream.delay == Duration::max()) {
+    return {keyspace, source, State::kUnknown, now - stream.confirmed_made};
+  }
+  if (now - stream.confirmed_arrived > kProbeOverdue) {
     const bool lacks_writes = !stream.waiting.empty() && now - stream.heard <= kProbeOverdue;
     return {keyspace, source, lacks_writes ? State::kBehind : State::kSilent,
             now - stream.confirmed_made};

@@ -9,7 +9,7 @@ namespace kvorum::node {
 namespace {
 
 const char* state_name(StalenessReading::State state) {
-  constexpr const char* kNames[] = {"current", "behind", "silent", "unreported"};
+  constexpr const char* kNames[] = {"current", "behind", "silent", "unreported", "unknown"};
   return kNames[static_cast<std::size_t>(state)];
 }
 
@@ -182,7 +182,7 @@ StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series)
   const auto now = runtime_.now().mono;
   const auto* report = reports_.latest(series.replica);
   if (report == nullptr) {
-    return {series.keyspace, series.source, State::kUnreported, uptime()};
+    return {series.keyspace, series.source, State::kUnknown, uptime()};
   }
   const auto& readings = report->content.readings;
   const auto found = std::ranges::find_if(readings, [&](const StalenessReading& reading) {
@@ -190,9 +190,9 @@ StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series)
   });
   auto reading = found != readings.end()
                      ? *found
-                     : StalenessReading{series.keyspace, series.source, State::kUnreported};
+                     : StalenessReading{series.keyspace, series.source, State::kUnknown};
   if (report_of(series.replica) == nullptr) {
-    reading.state = State::kUnreported;
+    reading.state = std::max(reading.state, State::kUnreported);
     reading.visibility = {reading.visibility.count, reading.visibility.sum};
   }
   if (reading.state != State::kCurrent) {

@@ -190,13 +190,13 @@ TEST_F(StalenessMeterTest, AKeyspaceIsAsStaleAsItsWorstPartitionForEachSource) {
   receive(marks);
   run_for(kProbeInterval);
   EXPECT_THAT(line("keyspace=fast,replica=1,source=2"), HasSubstr("staleness_usec=300000,"));
-  EXPECT_THAT(line("keyspace=fast,replica=1,source=3"), HasSubstr("state=silent"));
+  EXPECT_THAT(line("keyspace=fast,replica=1,source=3"), HasSubstr("state=unknown"));
 }
 
 TEST_F(StalenessMeterTest, TheReportOfAnotherReplicaAges) {
   start();
   const std::string series = "keyspace=main,replica=2";
-  EXPECT_THAT(line(series), HasSubstr("state=unreported,staleness_usec=1000000,"));
+  EXPECT_THAT(line(series), HasSubstr("state=unknown,staleness_usec=1000000,"));
   receive({}, NodeReport{{{KeyspaceId(), NodeId(), {}, 7ms, {1, 7ms, 1, 7ms, 7ms, 7ms}}}, "text"});
   EXPECT_THAT(line(series),
               AllOf(HasSubstr("state=current,staleness_usec=7000,"), HasSubstr("p50")));

@@ -52,6 +52,7 @@ struct StalenessReading {
     kBehind,      // the replica has lacked a write of the source for a while
     kSilent,      // the replica has not heard from the source for a while
     kUnreported,  // this node has not heard from the replica for a while
+    kUnknown,     // nothing was measured since tracking began, so the data may be of any age
   };
 
   KeyspaceId keyspace;
@@ -63,7 +64,7 @@ struct StalenessReading {
   static void each_field(auto& self, auto& field) {
     field.fixed(self.keyspace, self.source, self.state);
     field(self.staleness, self.visibility);
-    field.on_decoded(self.state, [](State& one) { one = std::min(one, State::kUnreported); });
+    field.on_decoded(self.state, [](State& one) { one = std::min(one, State::kUnknown); });
   }
   friend bool operator==(const StalenessReading&, const StalenessReading&) = default;
 };

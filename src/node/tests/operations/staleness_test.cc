@@ -38,8 +38,9 @@ struct Staleness : testing::Test {
   }
   bool all_current() {
     const auto text = cluster.ask(1, "INFO staleness");
-    return testing::Value(text, AllOf(HasSubstr("current"), Not(HasSubstr("behind")),
-                                      Not(HasSubstr("silent")), Not(HasSubstr("unreported"))));
+    return testing::Value(
+        text, AllOf(HasSubstr("current"), Not(HasSubstr("behind")), Not(HasSubstr("silent")),
+                    Not(HasSubstr("unreported")), Not(HasSubstr("unknown"))));
   }
 
   TestCluster cluster{3};
@@ -84,6 +85,18 @@ TEST_F(Staleness, AReplicaThatHearsTheLeaderButGetsNoEntriesIsBehind) {
   const auto fields = series(leader, "main", follower);
   EXPECT_THAT(fields, HasSubstr("state=behind"));
   EXPECT_GT(staleness(fields), 4s);
+}
+
+TEST_F(Staleness, IsUnknownAfterARestartUntilItIsMeasured) {
+  cluster.crash(follower);
+  cluster.ask(leader, "SET k v");
+  cluster.run_for(10s);
+  cluster.isolate(follower);
+  cluster.start(follower);
+  cluster.run_for(2s);
+  EXPECT_THAT(series(follower, "main", follower), HasSubstr("state=unknown"));
+  cluster.heal();
+  EXPECT_TRUE(cluster.run_until([this] { return all_current(); }));
 }
 
 TEST_F(Staleness, FollowsRestartsFlushesAndNewKeyspaces) {
