@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/words.h"
 #include "health/catch_ups.h"
 #include "health/phrases.h"
 #include "health/problems.h"
@@ -89,14 +90,31 @@ void add_key_limit(const HealthFacts& facts, const Presence& presence,
   }
 }
 
+// As the observing node sees it, or else as a node at the limit reports it.
+ByteView refused_writes(const HealthFacts& facts, const KeyspaceFacts& keyspace,
+                        const Problem& limit) {
+  if (!keyspace.refused_writes.empty()) {
+    return keyspace.refused_writes;
+  }
+  for (const auto& node : facts.nodes) {
+    for (ByteView writes : node.vitals.refusals) {
+      if (take_until(writes, ' ') == keyspace.name && has_node(limit.nodes, node.id)) {
+        return writes;
+      }
+    }
+  }
+  return {};
+}
+
 // A keyspace with job queues refuses fewer writes than the limit's problem says.
 void describe_refusals(const HealthFacts& facts, bool are_workers_paused, Problem& limit) {
   std::size_t described = 0;
   for (const auto& keyspace : facts.keyspaces) {
-    if (!keyspace.refused_writes.empty() && described < kMaxDescribedQueues &&
+    const auto writes = refused_writes(facts, keyspace, limit);
+    if (!writes.empty() && described < kMaxDescribedQueues &&
         (limit.keyspaces.empty() || std::ranges::contains(limit.keyspaces, keyspace.name))) {
-      append_sentence(limit.effect, fmt::format("In keyspace '{}', that applies to {}.",
-                                                keyspace.name, keyspace.refused_writes));
+      append_sentence(limit.effect,
+                      fmt::format("In keyspace '{}', that applies to {}.", keyspace.name, writes));
       ++described;
     }
   }

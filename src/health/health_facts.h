@@ -17,6 +17,7 @@ namespace kvorum::status {
 // What a node reports to the others after its NodeSummary.
 struct NodeVitals {
   static constexpr std::size_t kMaxSlowRequests = 4;
+  static constexpr std::size_t kMaxListed = 4;  // files, and queues
 
   std::optional<std::string> version;
   std::optional<std::uint64_t> uptime_seconds;
@@ -29,6 +30,8 @@ struct NodeVitals {
   NodeIds full_links;                      // the peers at their other ends
   NodeIds crash_looping;                   // among its peers
   std::optional<bool> stopping;            // an orderly stop has begun
+  std::vector<std::string> saved_files;    // with the writes of a fenced replica
+  std::vector<std::string> refusals;       // "KEYSPACE WRITES", as in KeyspaceFacts::refused_writes
 
   static void each_field(auto& self, const auto& field) {
     field("version", self.version);
@@ -40,6 +43,8 @@ struct NodeVitals {
     field("full_links", self.full_links);
     field("crash_looping", self.crash_looping);
     field("stopping", self.stopping);
+    field("saved_files", self.saved_files);
+    field("refusals", self.refusals);
   }
 };
 

@@ -231,6 +231,13 @@ TEST_F(Assessment, TheRemedyNamesTheLimitThatApplies) {
   EXPECT_THAT(health().problems[1].remedy, HasSubstr("Repair the links of node 3"));
 }
 
+TEST_F(Assessment, AnyNodeSaysWhichWritesTheFullDiskOfAnotherRefuses) {
+  node(2).summary.alarms = parse_alarms("disk-full");
+  node(2).vitals.refusals = {"main all enqueues"};
+  node(2).vitals = decode_vitals(encode_vitals(node(2).vitals));
+  EXPECT_THAT(worst().effect, HasSubstr("In keyspace 'main', that applies to all enqueues."));
+}
+
 TEST_F(Assessment, AFullQueueSaysWhichWritesAreRefusedAndWhetherWorkersGetJobs) {
   facts_.keyspaces[0].is_full = true;
   EXPECT_EQ(worst().effect, "Writes that add data are refused with -OOM.");

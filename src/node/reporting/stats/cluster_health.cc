@@ -14,6 +14,7 @@
 #include "node/control/members/member_plan.h"
 #include "node/control/planning/replica_moves.h"
 #include "node/replication/ordered/partition.h"
+#include "node/reporting/stats/vitals.h"
 
 namespace kvorum::node {
 namespace {
@@ -100,6 +101,13 @@ status::HealthFacts ClusterHealth::collect() const {
   }
   facts.healing = describe_healing(table, view);
   facts.notes = deps_.notes();
+  for (const auto& node : facts.nodes) {
+    if (node.id != facts.self) {
+      for (const auto& file : node.vitals.saved_files) {
+        facts.notes.push_back(saved_file_note(node.id, file));
+      }
+    }
+  }
   for (const auto& keyspace : table.keyspaces) {
     if (keyspace.importing) {
       facts.notes.push_back(

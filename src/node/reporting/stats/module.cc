@@ -82,7 +82,7 @@ StatsModule::StatsModule(const Deps& deps)
       catch_ups({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.partitions,
                  deps.leaderless.replica}),
       vitals({deps.runtime, deps.sessions, deps.cluster, readiness, deps.statistics.slow_log(),
-              catch_ups}),
+              catch_ups, deps.admission.workers}),
       health({deps.runtime, deps.cluster, deps.partitions, deps.ordered.groups,
               deps.leaderless.replica, deps.members.observer, deps.eviction.limit,
               deps.admission.key_limit.monitor(), deps.admission.workers, deps.staleness,

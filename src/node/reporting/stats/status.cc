@@ -12,6 +12,7 @@
 #include "node/control/planning/zones.h"
 #include "node/replication/ordered/partition.h"
 #include "node/reporting/stats/certificate_expiry.h"
+#include "node/reporting/stats/vitals.h"
 
 namespace kvorum::node {
 
@@ -141,10 +142,7 @@ std::vector<std::string> Status::configuration_notes() const {
   }
   if (const auto* archive = deps_.runtime.options().write_archive) {
     for (const auto& file : archive->files()) {
-      notes.push_back(fmt::format(
-          "node {} was fenced, and saved the writes that only it may have had in {}: load it with "
-          "`kvorum import`, and then remove it",
-          deps_.runtime.self().value(), file));
+      notes.push_back(saved_file_note(deps_.runtime.self(), file));
     }
   }
   if (const auto seconds = deps_.clock.stepped_back_ms() / 1000; seconds > 0) {

@@ -1,5 +1,7 @@
 #include "node/reporting/stats/vitals.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -19,10 +21,20 @@ bool is_monitoring(const Brief& request) {
 
 }  // namespace
 
+std::string saved_file_note(NodeId node, ByteView file) {
+  return fmt::format(
+      "node {} was fenced, and saved the writes that only it may have had in {}: load it with "
+      "`kvorum import`, and then remove it",
+      node.value(), file);
+}
+
 std::string VitalsSampler::encode() {
   vitals_.redundancy = deps_.readiness.redundancy();
+  add_lists();
   if (!deps_.runtime.options().resource_usage) {
-    return vitals_.redundancy ? status::encode_vitals(vitals_) : std::string();
+    const bool has_any =
+        vitals_.redundancy || !vitals_.saved_files.empty() || !vitals_.refusals.empty();
+    return has_any ? status::encode_vitals(vitals_) : std::string();
   }
   // Longer than the interval at which the others record events, so that they see every sample.
   constexpr Duration kVitalsInterval = 2500ms;
@@ -46,6 +58,21 @@ void VitalsSampler::add_peers() {
   std::erase_if(vitals_.full_links,
                 [&](NodeId node) { return node == self || !health.is_full(node); });
   std::erase_if(vitals_.crash_looping, [&](NodeId node) { return !health.is_crash_looping(node); });
+}
+
+void VitalsSampler::add_lists() {
+  constexpr auto kMax = status::NodeVitals::kMaxListed;
+  if (const auto* archive = deps_.runtime.options().write_archive) {
+    vitals_.saved_files = archive->files();
+    vitals_.saved_files.resize(std::min(vitals_.saved_files.size(), kMax));
+  }
+  vitals_.refusals.clear();
+  for (const auto& keyspace : deps_.cluster.metadata.keyspaces().keyspaces) {
+    const auto writes = keyspace.leaderless() ? ByteView() : deps_.workers.refused_writes(keyspace);
+    if (!writes.empty() && vitals_.refusals.size() < kMax) {
+      vitals_.refusals.push_back(fmt::format("{} {}", keyspace.name, writes));
+    }
+  }
 }
 
 void VitalsSampler::sample() {

@@ -153,6 +153,7 @@ TEST(Fencing, AReplicaDropsItsDataOnlyAfterItHasSavedItsOwnWrites) {
   ASSERT_TRUE(cluster.run_until([&] { return same_digests(cluster, 3); }, 60s));
   EXPECT_EQ(client.ask("GET {k}only-here"), "nil");
   EXPECT_THAT(status(cluster, 3), HasSubstr(name));
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "INFO health").contains(name); }));
   archive.complete.clear();
   EXPECT_THAT(status(cluster, 3), Not(HasSubstr(name)));
 }
