@@ -87,6 +87,19 @@ TEST_F(StalledDiskTest, AQuorumReadNeedsNoSpaceAtItsNode) {
   EXPECT_EQ(reader.ask("KV.AT quorum GET k"), "\"new\"");
 }
 
+TEST_F(StalledDiskTest, AWriteReplacesAValueThatItsNodeHadNoSpaceFor) {
+  TestClient writer(cluster_, first_);
+  TestClient reader(cluster_, second_);
+  cluster_.node(second_).disk_held = true;
+  cluster_.node(second_).node->step(DiskSpace{{true, 0}}, cluster_.now());
+  ASSERT_EQ(writer.ask("KV.AT quorum SET k read"), "OK");
+  ASSERT_EQ(reader.ask("KV.AT quorum GET k"), "\"read\"");
+  cluster_.node(second_).disk_held = false;
+  cluster_.node(second_).node->step(DiskSpace{{false, UINT64_MAX}}, cluster_.now());
+  ASSERT_EQ(reader.ask("KV.AT quorum SET k later"), "OK");
+  EXPECT_EQ(writer.ask("KV.AT all GET k"), "\"later\"");
+}
+
 TEST_F(StalledDiskTest, AQuorumReadKeepsItsOwnCopyIfThereIsRoom) {
   TestClient writer(cluster_, first_);
   TestClient reader(cluster_, second_);
