@@ -6,6 +6,8 @@
 #include <ranges>
 #include <utility>
 
+#include "model/keyspaces/partitions.h"
+
 namespace kvorum::history {
 namespace {
 
@@ -144,12 +146,15 @@ void Follower::apply_table(const KeyspaceTable& table) {
     }
     const auto* before = table_ ? table_->find(keyspace.id) : &keyspace;
     if (before == nullptr || before->first_partition != keyspace.first_partition) {
-      const bool is_resharded = before != nullptr && before->name == keyspace.name &&
-                                before->partitions != keyspace.partitions;
-      need_ = std::max(need_, is_resharded ? Need::kAtOnce : Need::kRateLimited);
+      need_ = std::max(need_, is_newly_split(keyspace) ? Need::kAtOnce : Need::kRateLimited);
     }
   }
   table_ = table;
+}
+
+bool Follower::is_newly_split(const Keyspace& keyspace) const {
+  const auto* const before = table_ ? table_->find(keyspace.id) : nullptr;
+  return before != nullptr && keyspace.had(before->first_partition);
 }
 
 void Follower::record(const LogFrame& frame) {
@@ -186,12 +191,21 @@ Result<std::set<PartitionId>> Follower::add(const Round& round, Instant asked_at
                 options_.directory.string(), header_.cluster.value(), reply.cluster.value());
   }
   cluster_time_ = reply.time;
+  history_time_ = reply.history_time;
   std::set<PartitionId> behind;
   if (!writer_ || reply.bootstrap_id != header_.formation) {
     return begin_after_hole(reply).transform([&] { return behind; });
   }
   // It comes first, because replay dates a change after the confirmations that precede it.
   if (table_ != reply.keyspaces) {
+    for (const auto& keyspace : reply.keyspaces.keyspaces) {
+      if (is_newly_split(keyspace)) {
+        options_.warn(fmt::format("keyspace '{}' was split, and has a hole until the next base",
+                                  keyspace.name));
+        // That base waits for their cursors.
+        behind.insert(partitions_of(keyspace).begin(), partitions_of(keyspace).end());
+      }
+    }
     record(LogKeyspaces{reply.time, reply.keyspaces});
   }
   for (const auto& [id, piece] : reply.pieces) {
@@ -246,6 +260,9 @@ Result<void> Follower::sync() {
     confirmed_ = partitions_.empty() ? cluster_time_ : WallMs(INT64_MAX);
     for (const auto& partition : partitions_ | std::views::values) {
       confirmed_ = std::min(confirmed_, partition.confirmed);  // nothing is the least
+    }
+    if (is_in_hole_ && history_time_) {
+      confirmed_ = std::min(confirmed_, history_time_);
     }
   }
   return synced;

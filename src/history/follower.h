@@ -60,7 +60,8 @@ class Follower {
   // Selects the partitions without an answer to a request that was made after that time.
   std::set<PartitionId> silent_since(Instant time) const;
   Round begin_round(const std::set<PartitionId>& partitions) const;
-  // Takes the last round that was begun. Returns the partitions that have more entries waiting.
+  // Takes the last round that was begun. Returns the partitions to request again at once: those
+  // that have more entries waiting, and the children of a split.
   // Errors: kIdentity if the reply is from another cluster, and those of sync().
   Result<std::set<PartitionId>> add(const Round& round, Instant asked_at);
   // After an error, the follower requests no entries until a later call succeeds.
@@ -94,6 +95,7 @@ class Follower {
   // Changes the state, both for new frames and for those of the resumed log.
   void apply(const LogFrame& frame);
   void apply_table(const KeyspaceTable& table);
+  bool is_newly_split(const Keyspace& keyspace) const;
   void record(const LogFrame& frame);
   void add_piece(PartitionId id, const Round& round);
   Result<void> begin_after_hole(const node::LogReply& reply);
@@ -112,6 +114,7 @@ class Follower {
   std::map<PartitionId, Partition> partitions_;
   WallMs cluster_time_;
   std::optional<WallMs> confirmed_;
+  std::optional<WallMs> history_time_;  // what the cluster has recorded, also of earlier runs
 
   Need need_ = Need::kNone;
   bool is_in_hole_ = false;       // or has no base yet; it lasts until a base succeeds

@@ -194,6 +194,21 @@ TEST_F(Following, TheConfirmedTimeWaitsForABaseThatBeganAfterTheHole) {
   EXPECT_EQ(follower_->confirmed(), cluster_.time);
 }
 
+TEST_F(Following, ARestartDuringAHoleDoesNotAdvanceTheConfirmedTime) {
+  start();
+  cluster_.history_time = follower_->confirmed();
+  statuses_[kFirst] = Status::kTruncated;
+  ASSERT_TRUE(step());
+  statuses_.clear();
+  ASSERT_EQ(base_after(), 2U);
+  restart();
+  ASSERT_EQ(base_after(), 3U);
+  EXPECT_EQ(follower_->confirmed(), cluster_.history_time);
+  finish_base(3);
+  ASSERT_TRUE(step());
+  EXPECT_EQ(follower_->confirmed(), cluster_.time);
+}
+
 TEST_F(Following, ANewKeyspaceIsStoredBeforeTheConfirmationsThatCoverItsCreation) {
   start();
   add_keyspace("new");
@@ -348,17 +363,26 @@ TEST_F(Following, FailuresAndNewKeyspacesStartOneBaseEveryTenMinutes) {
   EXPECT_EQ(base_after(std::chrono::minutes(1)), 4U);
 }
 
-TEST_F(Following, ReshardingStartsABaseAtOnce) {
+TEST_F(Following, ASplitIsReportedAndStartsABaseAtOnceAlsoAfterARestart) {
   start();
   auto& table = cluster_.keyspaces;
+  auto& main = table.keyspaces[0];
   for (const std::uint32_t partitions : {4U, 8U}) {
-    table.keyspaces[0].first_partition = table.next_partition;
-    table.keyspaces[0].partitions = partitions;
+    main.split.emplace().partitions = partitions;
+    main.split->first_child = table.next_partition;
     table.next_partition = PartitionId(table.next_partition.value() + partitions);
-    ASSERT_EQ(base_after(), 0U);
-    const auto number = base_after();
+    main = after_split(main);
+    const auto children = follower_->add(fetch(), now_).value();
+    EXPECT_EQ(children.size(), partitions);
+    EXPECT_TRUE(children.contains(main.first_partition));
+    ASSERT_TRUE(follower_->sync());
+    if (partitions == 8) {
+      restart();
+    }
+    const auto number = base_after(0s);
     ASSERT_NE(number, 0U);
     finish_base(number);
+    EXPECT_THAT(std::exchange(warnings_, {}), ElementsAre(HasSubstr("'main' was split")));
   }
 }
 

@@ -385,6 +385,48 @@ TEST_F(Replay, TheTimeJustBeforeADropNamesTheLastUsableOne) {
   EXPECT_EQ(at(last).get(other.first_partition, "k"), "v");
 }
 
+TEST_F(Replay, ASplitIsAHoleUntilTheNextBaseAndNoDrop) {
+  const auto other = create("db1");
+  take_base();
+  write(kFirst, {set("k", "parent")});
+  const auto last = confirm();
+  const auto unfetched = write(kFirst, {set("k", "unfetched")});
+  const auto child = split(KeyspaceId(0), 4).first_partition;
+  write(child, {set("k", "child")});
+  write(other.first_partition, {set("k", "other")});
+  const auto switched = confirm();
+  EXPECT_EQ(at(std::nullopt).header.time, last);
+  const auto resumed = take_base();
+  write(child, {set("k", "later")});
+  const auto end = confirm();
+  for (const auto time : {unfetched, switched}) {
+    for (const auto* only_db : {"", "main"}) {
+      EXPECT_EQ(at(time, only_db).error,
+                fmt::format("{} is in a hole: keyspace 'main' was split. The nearest usable times "
+                            "are {} and {}",
+                            time_text(time), time_text(last), time_text(resumed)));
+    }
+  }
+  EXPECT_EQ(at(last).get(kFirst, "k"), "parent");
+  EXPECT_THAT(at(last).warnings, IsEmpty());
+  EXPECT_EQ(at(switched, "db1").get(other.first_partition, "k"), "other");
+  EXPECT_EQ(at(resumed).get(child, "k"), "child");
+  EXPECT_EQ(at(end).get(child, "k"), "later");
+  EXPECT_THAT(events(), testing::Each(HasSubstr(" base ")));
+}
+
+TEST_F(Replay, AKeyspaceThatIsDroppedAfterItsSplitIsOmittedOnlyFromTheDropOn) {
+  const auto id = create("db1").id;
+  take_base();
+  confirm();
+  const auto other = split(id, 2);
+  const auto switched = confirm();
+  drop(other);
+  const auto end = confirm();
+  EXPECT_THAT(at(switched).error, HasSubstr("'db1' was split"));
+  EXPECT_EQ(at(end).header.keyspaces.keyspaces.size(), 1U);
+}
+
 TEST_F(Replay, AHistoryCanEndWithAnInterruptedSeries) {
   take_base();
   const auto written = write(kFirst, {set("k", "v")});

@@ -121,8 +121,14 @@ class SegmentScanner {
     }
     segment_.changes.push_back({std::min(latest_, frame.time), frame.time, frame.table});
     for (const auto& keyspace : segment_.header.keyspaces.keyspaces) {
-      if (find_same(frame.table, keyspace) == nullptr) {
-        std::erase_if(open_, [&keyspace](PartitionId id) { return keyspace.has(id); });
+      const auto* const same = find_same(frame.table, keyspace);
+      for (const auto id : partitions_of(keyspace)) {
+        if (same == nullptr) {
+          open_.erase(id);
+        } else if (open_.contains(id) && same->had(id)) {
+          // The switch deleted its last entries, and the children begin with the next base.
+          end(id, fmt::format("keyspace '{}' was split", keyspace.name), false);
+        }
       }
     }
   }
@@ -304,7 +310,9 @@ Result<void> read_base(const File& base, const OnBackupFrame& on_frame,
 
 const Keyspace* find_same(const KeyspaceTable& table, const Keyspace& keyspace) {
   const auto* const found = table.find(keyspace.id);
-  return found != nullptr && found->first_partition == keyspace.first_partition ? found : nullptr;
+  const bool is_same =
+      found != nullptr && found->original_partition() == keyspace.original_partition();
+  return is_same ? found : nullptr;
 }
 
 WallMs Segment::confirmed(const Keyspace& keyspace) const {

@@ -81,7 +81,8 @@ struct Segment {
   std::string damage;  // the first file that is damaged, missing or too new
 };
 
-// Null if the table does not have it. A keyspace that was created again is another one.
+// Null if the table does not have it. A keyspace that was created again is another one, but one
+// that was split is the same.
 const Keyspace* find_same(const KeyspaceTable& table, const Keyspace& keyspace);
 
 struct ScanOptions {

@@ -60,6 +60,21 @@ class TestRecording {
     record_table();
   }
 
+  // The children are empty, and the parents' unfetched entries are lost.
+  Keyspace split(KeyspaceId id, std::uint32_t partitions) {
+    auto& keyspace = *std::ranges::find(table.keyspaces, id, &Keyspace::id);
+    keyspace.split.emplace().partitions = partitions;
+    keyspace.split->first_child = table.next_partition;
+    table.next_partition = PartitionId(table.next_partition.value() + partitions);
+    keyspace = after_split(keyspace);
+    for (const auto child : partitions_of(keyspace)) {
+      replicas.try_emplace(child, child);
+    }
+    now = now + 10;
+    record_table();
+    return keyspace;
+  }
+
   // Returns the time of the write. With several parts, it is logged as a series.
   WallMs write(PartitionId id, const std::vector<kv::Spec>& commands, std::size_t parts = 1) {
     auto& replica = replicas.at(id);

@@ -175,6 +175,29 @@ class Times(HistoryTest):
         self.expect_keys(in_hole, 1, "--only-db", 0)
 
 
+class Splits(HistoryTest):
+    def test_the_follower_continues_and_only_the_time_of_the_switch_is_refused(self):
+        self.ask("MSET", "a", 1, "b", 2)
+        self.follow()
+        self.ask("KV.KEYSPACE", "SPLIT", "main", "PLAN", "partitions=4", "scope=transaction")
+        self.ask("SET", "c", 3)
+        before = moment()
+        self.follower.catch_up()
+        self.ask("KV.KEYSPACE", "SPLIT", "main", "START", "FORCE")
+        run("members", "wait", "-p", self.cluster.port(1))
+        self.follower.catch_up()
+        self.ask("SET", "d", 4)
+        after = moment()
+        self.ask("DEL", "a", "b", "c")
+        self.follower.catch_up()
+        self.assertIn("keyspace 'main' was split", self.follower.output())
+        [(start, end, _)] = self.follower.rows("hole: keyspace 'main' was split")
+        self.assertEqual(self.follower.rows(".*dropped"), [])
+        self.expect_refusal(self.follower, start + 0.002, "'main' was split", time_text(end))
+        for seconds, count in ((before, 3), (start, 3), (end, 3), (after, 4), (None, 1)):
+            self.expect_keys(seconds, count)
+
+
 class Files(HistoryTest):
     def test_a_damaged_or_missing_file_is_named_and_gives_no_backup(self):
         def flip_a_bit(path):
