@@ -313,6 +313,9 @@ void add_cluster_problems(const HealthFacts& facts, const Availability& availabi
   add_key_limit(facts, presence, problems);
   add_paused_workers(facts, problems);
   add_moves(facts, presence, problems);
+  for (const auto& split : facts.splits) {
+    problems.push_back(split_notice(split));
+  }
   add_healing(facts, problems);
   add_mixed_versions(facts, problems);
   for (const auto& note : facts.notes) {

@@ -19,13 +19,14 @@ inline constexpr const char* kWarning = "warning";
 inline constexpr const char* kNotice = "notice";  // needs no action now
 
 inline constexpr ByteView kProblemKinds[] = {
-    "not-formed",   "majority-lost",     "no-leader",  "zone-down",
-    "node-down",    "node-unresponsive", "crash-loop", "link-down",
-    "link-one-way", "link-full",         "fault",      "disk-stalled",
-    "disk-full",    "database-full",     "key-limit",  "workers-paused",
-    "memory",       "no-vote",           "in-doubt",   "catching-up",
-    "quarantine",   "move-stuck",        "moving",     "healing",
-    "healing-off",  "mixed-versions",    "clock-skew", "note"};
+    "not-formed",   "majority-lost",     "no-leader",    "zone-down",
+    "node-down",    "node-unresponsive", "crash-loop",   "link-down",
+    "link-one-way", "link-full",         "fault",        "disk-stalled",
+    "disk-full",    "database-full",     "key-limit",    "workers-paused",
+    "memory",       "no-vote",           "in-doubt",     "catching-up",
+    "quarantine",   "move-stuck",        "moving",       "healing",
+    "healing-off",  "mixed-versions",    "clock-skew",   "note",
+    "split-plan",   "split-cancelled",   "split-running"};
 
 struct Problem {
   std::string kind;

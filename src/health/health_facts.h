@@ -11,6 +11,7 @@
 #include "health/health.h"
 #include "health/info.h"
 #include "model/cluster/members.h"
+#include "model/keyspaces/split.h"
 
 namespace kvorum::status {
 
@@ -129,6 +130,23 @@ struct MoveFacts {
   std::string obstacle;
 };
 
+struct SplitFacts {
+  struct Count {
+    std::uint64_t commands = 0;
+    std::string last;  // the name of the last one
+  };
+
+  std::string keyspace;
+  SplitPhase phase = SplitPhase::kPlan;
+  std::uint64_t partitions = 0;  // after the switch
+  std::string scope;
+  Count crossslot;
+  Count non_atomic;
+  std::uint64_t replicas = 0;  // these two while it runs
+  std::uint64_t ready_replicas = 0;
+  std::string reason;  // why it was cancelled
+};
+
 struct HealthFacts {
   std::string cluster;
   NodeId self;
@@ -140,6 +158,7 @@ struct HealthFacts {
   PartitionFacts metadata;
   std::vector<KeyspaceFacts> keyspaces;
   std::vector<MoveFacts> moves;
+  std::vector<SplitFacts> splits;
   std::vector<std::string> healing;  // what the planner will do about silent nodes
   std::vector<std::string> notes;    // about the configuration
   bool is_healing_off = false;       // although the cluster's version has healing

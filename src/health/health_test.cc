@@ -281,6 +281,30 @@ TEST_F(Assessment, AMoveIsStuckOnlyWithAnObstacle) {
   EXPECT_EQ(kinds(), "node-down move-stuck healing");
 }
 
+TEST_F(Assessment, ASplitShowsItsCountsItsProgressAndWhyItWasCancelled) {
+  facts_.splits = {{"main", SplitPhase::kPlan, 4, "transaction", {}, {1200, "MGET"}, 0, 0, ""}};
+  auto& split = facts_.splits.front();
+  EXPECT_EQ(kinds(), "split-plan");
+  EXPECT_EQ(worst().effect,
+            "0 commands would have failed with CROSSSLOT. 1,200 commands would have lost "
+            "atomicity, most recently MGET.");
+  EXPECT_THAT(worst().remedy, HasSubstr("`KV.KEYSPACE SPLIT main START`"));
+  split.crossslot = {1, "BLPOP"};
+  EXPECT_THAT(worst().effect, HasSubstr("1 command would have failed with CROSSSLOT, most "
+                                        "recently BLPOP."));
+  EXPECT_THAT(worst().remedy, testing::Not(HasSubstr("START")));
+  split.phase = SplitPhase::kCopy;
+  split.replicas = 3;
+  split.ready_replicas = 2;
+  EXPECT_EQ(kinds(), "split-running");
+  EXPECT_THAT(worst().effect, HasSubstr("Phase copy, with 2 of 3 replicas ready."));
+  split.phase = SplitPhase::kCancelled;
+  split.reason = "the cluster's members changed";
+  EXPECT_EQ(kinds(), "split-cancelled");
+  EXPECT_THAT(worst().cause, HasSubstr("was cancelled: the cluster's members changed."));
+  EXPECT_EQ(health().state, "healthy");
+}
+
 TEST_F(Assessment, TheHealingNoticeCountsTheNotesThatItOmits) {
   facts_.healing = {"one", "two", "three"};
   EXPECT_EQ(worst().effect, "One. Two. Three.");

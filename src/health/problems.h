@@ -12,7 +12,7 @@ namespace kvorum::status {
 // Of nodes, links and quorums.
 void add_node_problems(const HealthFacts& facts, const Availability& availability,
                        const LinkDiagnosis& diagnosis, std::vector<Problem>& problems);
-// Of limits, moves, healing, versions and the configuration.
+// Of limits, moves, splits, healing, versions and the configuration.
 void add_cluster_problems(const HealthFacts& facts, const Availability& availability,
                           const LinkDiagnosis& diagnosis, std::vector<Problem>& problems);
 
@@ -24,6 +24,8 @@ Problem link_problem(const std::vector<FailingLink>& links,
                      const std::vector<InjectedFault>& faults = {});
 // A notice of the injected faults that are not the cause of a link problem.
 Problem fault_notice(const std::vector<InjectedFault>& faults);
+// A notice of a split's plan, its progress, or why it was cancelled.
+Problem split_notice(const SplitFacts& split);
 // One sentence, for a move that waits for these nodes. It starts with kStartAwaitedNodes unless all
 // of them run.
 std::string awaited_nodes_remedy(const NodeIds& nodes, const NodePredicate& runs);

@@ -74,6 +74,9 @@ Result<MemberTable> wait_until_ready(Admin& admin, NodeId node) {
     if (!table) {
       return table;
     }
+    if (const auto switched = admin.check_splits(); !switched) {
+      return std::unexpected(switched.error());
+    }
     const auto down = down_members(*table);
     const bool awaits_start =
         node ? has_node(down, node) : std::ranges::any_of(down, [&](NodeId id) {

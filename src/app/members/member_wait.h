@@ -8,7 +8,8 @@
 namespace kvorum::app {
 
 // Returns when no change is in progress, and every running member has its data and its vote. Fails
-// if `node` stays down; other members that stay down cause a warning.
+// if a split is cancelled meanwhile, or if `node` stays down. Other members that stay down cause a
+// warning.
 Result<MemberTable> wait_until_ready(Admin& admin, NodeId node);
 
 // Ends the process with kFailed unless the result is destroyed within `timeout`. It is a thread so

@@ -113,7 +113,7 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   members->require_subcommand(0, 1)->fallthrough();
   members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
   auto* wait = members->add_subcommand(
-      "wait", "Return when no change is in progress, and the nodes have their data and votes");
+      "wait", "Return when no change or split is running, and the nodes have their data and votes");
   wait->add_option("node", flags->node,
                    "First wait until the node with this id has joined and is up")
       ->check(CLI::Range(1U, kMaxNodeId));

@@ -76,10 +76,10 @@ function quorumInEffect({ level = "", n, w, r }) {
 
 // A numbered database without settings whose partitions on this node have no keys.
 /** @type {(keyspace: KeyspacePolicy) => boolean} */
-function isUnused({ name, level, transition, replicas, scope }) {
+function isUnused({ name, level, transition, split, replicas, scope }) {
   const { first_partition: first, partitions } =
     cluster?.keyspaces.find((one) => one.name === name) ?? {};
-  const hasSettings = level || transition || replicas || (scope && scope !== "keyspace");
+  const hasSettings = level || transition || split || replicas || (scope && scope !== "keyspace");
   return /^db\d+$/.test(name) && !hasSettings && !cluster?.status.partitions.some(
     ({ partition, keys }) => partition >= first && partition < first + partitions && keys > 0);
 }
@@ -105,7 +105,8 @@ function keyspaceTable(listed) {
     (keyspace) => {
       const { id, name, core, transition, n, durability, conflict, conditions } = keyspace;
       return html("tr", html("td", id),
-        html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
+        html("td", html("code", name), transition && [" ", badge("warn", "in transition")],
+          keyspace.split && [" ", badge("warn", `split: ${keyspace.split}`)]),
         html("td", levelInEffect(keyspace)),
         html("td", core, core === "leaderless" &&
           [" ", html("small", `n=${n} ${quorumInEffect(keyspace)} ${durability}`,

@@ -268,6 +268,7 @@ interface KeyspacePolicy {
   core: "ordered" | "leaderless";
   level?: string;
   transition?: string;
+  split?: "plan" | "cancelled" | "copy" | "hold" | "seal";
   replicas?: number;
   scope?: "keyspace" | "transaction" | "partition";
   leaders?: string;

@@ -6,10 +6,11 @@ import json
 import os
 import re
 import signal
+import subprocess
 import unittest
 import urllib.request
 
-from harness import BINARY, ClusterTest, RespError,  run, wait_for
+from harness import BINARY, DEADLINE, ClusterTest, RespError, run, wait_for
 
 STALL = os.path.normpath(f"{os.path.abspath(BINARY)}/../../../tests/libdisk_stall.so")
 
@@ -175,6 +176,56 @@ class Moves(StatusTest):
         listing = json.loads(self.command("members", "wait", "--json").stdout)
         self.assertEqual([member["id"] for member in listing["members"]], [1, 2, 3])
         self.wait_until_healthy()
+
+
+class Splits(StatusTest):
+    def split(self, *args):
+        return self.cluster.ask(1, "KV.KEYSPACE", "SPLIT", "main", *args)
+
+    def expect_shown(self, text):
+        for verb in ("status", "members"):
+            wait_for(lambda: text in " ".join(self.command(verb, check=False).stdout.split()),
+                     f"`kvorum {verb}` to show {text}")
+
+    def start_with_frozen_node(self):
+        """The split cannot finish until node 3 continues."""
+        def start():
+            self.cluster.signal(3, signal.SIGSTOP)
+            try:
+                return self.split("START", "FORCE")
+            except RespError:  # node 3 was the leader, or its silence was noticed first
+                if "splits" in self.cluster.ask(1, "KV.MEMBERS", "LIST"):
+                    return True
+                self.cluster.signal(3, signal.SIGCONT)
+                self.wait_until_healthy()
+                return "splits" in self.cluster.ask(1, "KV.MEMBERS", "LIST")
+        self.addCleanup(self.cluster.signal, 3, signal.SIGCONT)
+        wait_for(start, "the start of the split")
+
+    def test_a_split_is_shown_and_awaited_and_its_cancellation_fails_the_wait(self):
+        wait_for(lambda: self.split("PLAN", "partitions=4", "scope=transaction"), "the plan")
+        self.cluster.ask(1, "MSETNX", "a", 1, "b", 2)
+        self.expect_shown("1 command would have failed with CROSSSLOT")
+        self.start_with_frozen_node()
+        waiter = self.enterContext(subprocess.Popen(
+            [BINARY, "members", "wait", "--timeout", f"{DEADLINE:.0f}s",
+             "-p", str(self.cluster.port(1))],
+            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
+        self.assertIn("keyspace 'main': split, phase copy", waiter.stderr.readline())
+        self.expect_shown("of 3 replicas ready")
+        wait_for(lambda: self.cluster.ask(1, "KV.FEED", "CREATE", "changes"), "the feed")
+        self.expect_shown("was cancelled: the keyspace has a change feed")
+        self.cluster.signal(3, signal.SIGCONT)
+        self.assertIn("was cancelled: the keyspace has a change feed", waiter.stderr.read())
+        self.assertEqual(waiter.wait(), 1)
+
+        self.wait_until_healthy()
+        self.cluster.ask(1, "KV.FEED", "DROP", "changes")
+        wait_for(lambda: self.split("START", "FORCE"), "the second start")
+        health = json.loads(self.command("members", "wait", "--json").stdout)["health"]
+        partitions = {one["name"]: one["partitions"] for one in health["keyspaces"]}
+        self.assertEqual(partitions["main"], 4)
+        self.assertNotIn("split", self.command("status", check=False).stdout)
 
 
 if __name__ == "__main__":

@@ -70,6 +70,10 @@ std::string progress_text(const MemberTable& table) {
                         ? move.details()
                         : fmt::format(", waiting for node {}, which is down", first->id.value()));
   }
+  for (const auto& split : table.splits) {
+    text += fmt::format("keyspace '{}': split, phase {}, {}/{} replicas ready; ", split.keyspace,
+                        split.phase, split.ready_replicas, split.replicas);
+  }
   return text.empty() ? "the voters are changing" : text.substr(0, text.size() - 2);
 }
 
@@ -138,11 +142,39 @@ MemberTable parse_member_table(const wire::Reply& reply) {
                            field_of(row, "waiting-for").text, field_of(row, "done-bytes").integer,
                            field_of(row, "total-bytes").integer, field_of(row, "obstacle").text});
   }
+  for (const auto& row : field_of(reply, "splits").elements) {
+    table.splits.push_back({field_of(row, "keyspace").text, field_of(row, "split").text,
+                            field_of(row, "split-partitions").integer,
+                            field_of(row, "split-replicas").integer,
+                            field_of(row, "split-replicas-ready").integer});
+  }
   return table;
 }
 
 Result<MemberTable> Admin::members() {
-  return call({"KV.MEMBERS", "LIST"}).transform(parse_member_table);
+  auto table = call({"KV.MEMBERS", "LIST"}).transform(parse_member_table);
+  if (table) {
+    for (const auto& split : table->splits) {
+      seen_splits_[split.keyspace] = split.partitions;
+    }
+  }
+  return table;
+}
+
+Result<void> Admin::check_splits() {
+  for (const auto& [name, partitions] : seen_splits_) {
+    const auto keyspace = call({"KV.KEYSPACE", "DESCRIBE", name});
+    if (!keyspace) {
+      return fail(ErrorCode::kGeneric, "cannot tell whether keyspace '{}' was split: {}", name,
+                  keyspace.error().detail);
+    }
+    if (field_of(*keyspace, "partitions").integer < partitions) {
+      const auto& reason = field_of(*keyspace, "split-reason").text;
+      return fail(ErrorCode::kGeneric, "the split of keyspace '{}' was cancelled{}", name,
+                  reason.empty() ? "" : ": " + printable(reason));
+    }
+  }
+  return {};
 }
 
 Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -45,6 +46,13 @@ struct MemberTable {
     // Those three as text that starts with a comma, or is empty.
     std::string details() const;
   };
+  struct RunningSplit {
+    std::string keyspace;
+    std::string phase;
+    std::int64_t partitions = 0;  // after the switch
+    std::int64_t replicas = 0;
+    std::int64_t ready_replicas = 0;
+  };
 
   NodeId node;  // that answered
   Formation formation;
@@ -54,6 +62,7 @@ struct MemberTable {
   std::vector<Move> moves;
   std::int64_t version = 0;               // of the member list
   std::vector<std::string> healing = {};  // notes for the operator
+  std::vector<RunningSplit> splits = {};
 
   const Row* find(NodeId id) const;
   bool has_zones() const;
@@ -74,12 +83,15 @@ class Admin {
   // stops. `node`: first it waits until that one is active, or with `gone` until it is not listed.
   // The latter fails if the removal is cancelled.
   Result<MemberTable> wait_until_settled(NodeId node = {}, bool gone = false);
+  // After a wait. Fails unless every split that members() has listed has switched.
+  Result<void> check_splits();
   // Asks on standard input before it forces the removal of a node that is down, unless `force`.
   Result<void> remove(NodeId node, bool force, bool ignore_zones);
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
  private:
   client::Client client_;
+  std::map<std::string, std::int64_t> seen_splits_;  // the planned partitions, by keyspace
 };
 
 // Prints the question, and returns whether the answer on standard input is "yes".

@@ -163,7 +163,9 @@ std::string health_verdict(const status::Health& health) {
   auto text = fmt::format("\n{}\n", printable(health.summary));
   std::uint64_t warnings = 0;
   for (const auto& problem : health.problems) {
-    text += problem.severity == status::kCritical ? problem_paragraphs(problem) : "";
+    if (problem.severity == status::kCritical || problem.kind.starts_with("split-")) {
+      text += problem_paragraphs(problem);
+    }
     warnings += problem.severity == status::kWarning ? 1 : 0;
   }
   if (warnings > 0) {

@@ -11,7 +11,7 @@ namespace kvorum::app {
 std::string health_screen(const status::Health& health, bool all_keyspaces);
 // Begins with an empty line. It is empty if no node is catching up.
 std::string catch_up_table(const status::Health& health);
-// The summary and the critical problems, to follow the table of another command.
+// The summary, the critical problems and any splits, to follow the table of another command.
 std::string health_verdict(const status::Health& health);
 
 }  // namespace kvorum::app

@@ -20,15 +20,6 @@ namespace {
 
 constexpr FeatureVersion kTransactionScopeSince(22);
 
-void reply_fields(const Keyspaces::Fields& fields, ReplyWriter& reply) {
-  for (const auto& [name, value] : fields) {
-    reply.bulk(name);
-    const auto* const text = std::get_if<Bytes>(&value);
-    text != nullptr ? reply.bulk(*text)
-                    : reply.integer(static_cast<std::int64_t>(std::get<std::uint64_t>(value)));
-  }
-}
-
 void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
                     const Keyspaces::UsageLookup& usage_of, const Keyspaces::Fields& split,
                     ReplyWriter& reply) {
@@ -90,7 +81,7 @@ void reply_keyspace(const Keyspace& keyspace, std::size_t leaders_away,
   if (keyspace.transition) {
     text("transition", "yes");
   }
-  reply_fields(split, reply);
+  Keyspaces::reply_fields(split, reply);
 }
 
 }  // namespace
@@ -244,6 +235,15 @@ Result<RequestPtr> Keyspaces::make_import_mark(ByteView name, ByteView step) con
                                           std::move(named));
 }
 
+void Keyspaces::reply_fields(const Fields& fields, ReplyWriter& reply) {
+  for (const auto& [name, value] : fields) {
+    reply.bulk(name);
+    const auto* const text = std::get_if<Bytes>(&value);
+    text != nullptr ? reply.bulk(*text)
+                    : reply.integer(static_cast<std::int64_t>(std::get<std::uint64_t>(value)));
+  }
+}
+
 void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   const auto word = upper(args[1]);
   const bool is_verbose = args.size() == 3 && same_word(args[2], "VERBOSE");
@@ -262,7 +262,8 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
     return reply.error(
         {ErrorCode::kGeneric,
          "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | "
-         "IMPORT name BEGIN|END | CREATE name "
+         "IMPORT name BEGIN|END | SPLIT name PLAN partitions= [scope=] | "
+         "SPLIT name START [FORCE] | SPLIT name CANCEL | CREATE name "
          "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
          "[partitions=] [durability=] [level=] [scope=] [leaders=] [leaseholders=] [maxmemory=] "
          "[maxmemory-policy=] | ALTER name [level=] [w=] [r=] [durability=] [conditions=] "

@@ -54,6 +54,9 @@ class Keyspaces {
     split_ = std::move(factory);
     describe_split_ = std::move(lookup);
   }
+  Fields describe_split(const Keyspace& keyspace) const { return describe_split_(keyspace); }
+  // The names and values, without the head of their map.
+  static void reply_fields(const Fields& fields, ReplyWriter& reply);
   void set_leader_lookup(LeaderLookup lookup) { leader_of_ = std::move(lookup); }
   struct Usage {
     std::uint64_t bytes = 0;  // that maxmemory counts

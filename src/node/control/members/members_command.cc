@@ -215,10 +215,12 @@ void MembersCommand::list(ReplyWriter& reply) const {
   store_founders(table, cluster_.membership);
   const auto& list = table.members;
   const auto notes = describe_healing(table, view);
-  reply.map(notes.empty() ? 7 : 8);
+  auto splitting = table.keyspaces;
+  std::erase_if(splitting, [](const auto& one) { return !one.split || !one.split->is_running(); });
+  reply.map(7 + (notes.empty() ? 0 : 1) + (splitting.empty() ? 0 : 1));
   put_field(reply, "node", view.self.value());
   put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
-  put_field(reply, "settled", is_cluster_settled(table, view) ? 1 : 0);
+  put_field(reply, "settled", is_cluster_settled(table, view) && splitting.empty() ? 1 : 0);
   put_field(reply, "next-id", list.next_id().value());
   reply.bulk("members");
   reply.array(list.members.size());
@@ -253,6 +255,16 @@ void MembersCommand::list(ReplyWriter& reply) const {
     reply_move(move, reply);
   }
   put_field(reply, "version", list.version);
+  if (!splitting.empty()) {
+    reply.bulk("splits");
+    reply.array(splitting.size());
+    for (const auto& keyspace : splitting) {
+      auto fields = cluster_.keyspaces.describe_split(keyspace);
+      fields.emplace_back("keyspace", keyspace.name);
+      reply.map(fields.size());
+      Keyspaces::reply_fields(fields, reply);
+    }
+  }
   if (!notes.empty()) {
     reply.bulk("healing");
     reply.array(notes.size());

@@ -22,6 +22,21 @@ namespace {
 constexpr Duration kEventInterval = 2s;
 constexpr Duration kHandoverGrace = 2 * kEventInterval;
 
+status::SplitFacts split_facts(const Keyspace& keyspace, const Keyspaces::Fields& fields) {
+  std::map by_name(fields.begin(), fields.end());  // an absent field reads as the number 0
+  const auto number = [&](ByteView name) { return std::get<std::uint64_t>(by_name[name]); };
+  const auto text = [&](ByteView name) { return std::get<Bytes>(by_name[name]); };
+  return {keyspace.name,
+          keyspace.split->phase,
+          keyspace.split->partitions,
+          text("split-scope"),
+          {number("split-crossslot"), text("split-crossslot-command")},
+          {number("split-non-atomic"), text("split-non-atomic-command")},
+          number("split-replicas"),
+          number("split-replicas-ready"),
+          keyspace.split->reason};
+}
+
 }  // namespace
 
 status::Health ClusterHealth::assess() const { return status::assess(collect()); }
@@ -109,6 +124,9 @@ status::HealthFacts ClusterHealth::collect() const {
     }
   }
   for (const auto& keyspace : table.keyspaces) {
+    if (keyspace.split) {
+      facts.splits.push_back(split_facts(keyspace, cluster.keyspaces.describe_split(keyspace)));
+    }
     if (keyspace.importing) {
       facts.notes.push_back(
           fmt::format("keyspace '{}' is closed to clients until its import ends; if that was "
