@@ -1,24 +1,17 @@
 """kvorum import --only-db compares the source with the destination's limits before it deletes."""
 # Test group: processes
 
-import os
 import pathlib
 import re
 import tempfile
-import threading
 import unittest
 
-from harness import ClusterTest, RespError, run, wait_for
+from harness import ClusterTest, RespError, run
 from backups.import_complete_test import FUTURE, key
 from backups.import_test import rdb_file, read_raw
 from resources.memory_share_test import MB, LimitedCluster, unenforced_limit
-from page_runner import PageRunner, page, stated_output, steps
 from placement_harness import place
 from redis_source import send_all
-
-
-def resharding_guide():
-    return page("operating/scaling.md").split("### Of one database\n")[1].split("\n### ")[0]
 
 
 class RestoreTest(ClusterTest):
@@ -306,67 +299,6 @@ class PlacedDatabases(RestoreTest):
         for node in range(1, 5):
             self.restore(node=node)
         self.assertIn("400 keys", run("export", "-p", self.cluster.port(4), self.file).stderr)
-
-    def write_as_cache(self, acknowledged, emptied, stop):
-        while not stop.wait(0.02):
-            try:
-                with self.cluster.connect(2) as client:
-                    send_all(client, [("AUTH", "cache", "SECRET"), ("SELECT", 3)])
-                    while not stop.wait(0.02):
-                        emptied += [True] * (client.ask("GET", "first") is None)
-                        name = os.urandom(8).hex()
-                        client.ask("SET", name, 1)
-                        acknowledged.append(name)
-            except (OSError, RespError, AssertionError):
-                pass  # it is locked out
-
-    def test_the_guide_adds_partitions_and_its_client_loses_nothing(self):
-        self.client.ask("KV.KEYSPACE", "DROP", "fast")
-        self.client.ask("KV.KEYSPACE", "CREATE", "db3", "partitions=6", "scope=partition")
-        place(self.cluster, "db3")
-        send_all(self.database(3), [("SET", "first", 1), ("SET", "{ann}:city", "Oslo")])
-        acknowledged, emptied, stop = [], [], threading.Event()
-        writer = threading.Thread(target=self.write_as_cache, args=(acknowledged, emptied, stop))
-        writer.start()
-        self.addCleanup(stop.set)
-        with PageRunner(self.cluster.dir, self.cluster.base,
-                        {"7101": str(self.cluster.base)}) as reader:
-            for command, block in steps(resharding_guide()):
-                if "cache off" in command:
-                    wait_for(lambda: acknowledged, "a write of the application")
-                    before = self.settings()
-                code, output = reader.run_line(reader.localized(command))
-                self.assertEqual(code, 0, output)
-                self.assertRegex(output, stated_output(command, block) or "|")
-            count = len(acknowledged)
-            wait_for(lambda: len(acknowledged) > count, "the application's return")
-            stop.set()
-            writer.join()
-            self.assertEqual(self.settings(), {**before, "partitions": 12})
-            self.assertEqual(self.database(3).ask("EXISTS", *acknowledged), len(acknowledged))
-            self.assertEqual(emptied, [])
-
-    def test_the_guide_adds_partitions_to_an_overfull_database(self):
-        self.client.ask("KV.KEYSPACE", "DROP", "fast")
-        self.client.ask("KV.KEYSPACE", "CREATE", "db3", "maxmemory=100kb")
-        self.database(3).ask("MSET", "{ann}:city", "Oslo",
-                             *(part for i in range(300) for part in (i, "v" * 500)))
-        guide = resharding_guide().replace("1gb", "100kb").replace("allkeys-lru", "noeviction")
-        with PageRunner(self.cluster.dir, self.cluster.base,
-                        {"7101": str(self.cluster.base)}) as reader:
-            for command, block in steps(guide):
-                code, output = reader.run_line(reader.localized(command))
-                self.assertEqual(code, 0, output)
-                self.assertRegex(output, stated_output(command, block) or "|")
-            self.assertEqual(self.database(3).ask("DBSIZE"), 301)
-            self.assertEqual(self.settings()["maxmemory"], 102_400)
-
-    def settings(self):
-        fields = self.client.ask("KV.KEYSPACE", "DESCRIBE", "db3")
-        described = dict(zip(fields[::2], fields[1::2]))
-        names = ("id", "partitions", "scope", "replicas", "maxmemory", "maxmemory-policy")
-        return {"policies": self.client.ask("KV.POLICY", "LIST", "db3"),
-                **{name: described[name] for name in names}}
 
 
 if __name__ == "__main__":

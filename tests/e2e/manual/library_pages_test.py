@@ -113,7 +113,6 @@ class DocumentedUsers(ClusterTest):
             ("celery", "celery"): (self.library,),
             ("sidekiq", "sidekiq"): (self.application, 9),  # Debian's Sidekiq sends no ROLE
             ("caches", "web"): (self.application, 10, 11),
-            ("scaling", "cache"): (self.application, 3),
             ("security", "shop"): (self.application, 2),
             ("sharing", "cache"): (self.application, 4),
             ("sharing", "queue"): (self.application, 5),

@@ -45,7 +45,7 @@ class TrialClusters(unittest.TestCase):
         base = free_base_port(6)  # each page stops its nodes
         reader = self.enterContext(PageRunner(folder, base, cluster_ports(7101, base, 6)))
         self.assertGreater(reader.follow("operating/limits.md"), 12)
-        self.assertGreater(reader.follow("operating/scaling.md"), 18)
+        self.assertGreater(reader.follow("operating/scaling.md"), 22)
 
     def test_the_guide_to_regions(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kvorum-test-"))
