@@ -271,10 +271,24 @@ void Target::receive_one() {
     status_ =
         fail(client::error_code_among(*reply, {kOom, kDiskFull, kExecAbort, kBusy, kNoPerm}, kIo),
              "the target {} replied: {}", to_string(endpoint()), client::explain_error(*reply));
+    discard_later_replies();
   } else {
     awaited_.front().on_reply(*reply);
     awaited_bytes_ -= awaited_.front().bytes;
     awaited_.pop_front();
+  }
+}
+
+// The node goes on with the requests that it has received. None may take effect after the import
+// has reported its failure, or has activated the TTLs over another connection.
+void Target::discard_later_replies() {
+  const auto deadline = std::chrono::steady_clock::now() + kTargetReplyTimeout;
+  for (awaited_.pop_front(); !awaited_.empty(); awaited_.pop_front()) {
+    const auto left = std::chrono::ceil<Duration>(deadline - std::chrono::steady_clock::now());
+    if (left <= Duration(0) || !pipelines_[awaited_.front().pipeline].connection.receive(left)) {
+      status_.error().detail += "; later writes got no reply, and may still take effect";
+      return;
+    }
   }
 }
 

@@ -21,7 +21,7 @@ using Arguments = std::span<const ByteView>;
 bool is_feed_refusal(const wire::Reply& reply);
 
 // After a broken connection, or an error that is not about one command's data, it sends nothing
-// more and status() has the error.
+// more and status() has the error. After such an error, it waits for the requests in flight.
 class Target {
  public:
   // Also gets the errors that concern only its command, such as WRONGTYPE. It must not send.
@@ -80,6 +80,7 @@ class Target {
   void flush();
   void receive_one();
   bool repeat_first();
+  void discard_later_replies();
 
   std::vector<Pipeline> pipelines_;
   std::size_t current_ = 0;  // into pipelines_

@@ -62,6 +62,20 @@ class Proxy(socketserver.ThreadingTCPServer):
             sink.shutdown(socket.SHUT_WR)
 
 
+class CuttingProxy(Proxy):
+    """The replies end with the first -OOM."""
+
+    def pump(self, source, sink):
+        if source in self.requests:
+            return super().pump(source, sink)
+        with contextlib.suppress(OSError), source.makefile("rb") as lines:
+            for line in lines:
+                sink.sendall(line)
+                if line.startswith(b"-OOM"):
+                    break
+            sink.shutdown(socket.SHUT_WR)
+
+
 class ThroughProxy(ImportTest):
     def import_through(self, admit):
         self.file.write_bytes(rdb_file(many_keys()))
@@ -91,6 +105,20 @@ class ThroughProxy(ImportTest):
 
     def test_a_refusal_frees_the_other_connections(self):
         self.assertEqual(self.import_through(lambda number: number < 5).open_at_last_key, 1)
+
+
+class LostReplies(ImportTest):
+    def test_a_failed_import_awaits_its_later_writes_and_reports_those_without_a_reply(self):
+        self.file.write_bytes(rdb_file(b"".join(key(f"k{i}", "v" * 60) for i in range(KEYS))))
+        self.kvorum.ask("CONFIG", "SET", "maxmemory", "10kb")
+        with CuttingProxy(self.cluster.port(2), lambda number: True) as proxy:
+            threading.Thread(target=proxy.serve_forever).start()
+            try:
+                done = run("import", "-p", proxy.server_address[1], self.file, check=False)
+            finally:
+                proxy.shutdown()
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, "(?s)OOM .*later writes got no reply")
 
 
 class Connections(ImportTest):

@@ -100,9 +100,6 @@ class AppendOnlyFiles(ImportTest):
         self.kvorum.ask("CONFIG", "SET", "maxmemory", "1mb")
         self.assertIn("incomplete copy. ", self.expect(1, "OOM", self.file).stderr)
         self.assertEqual(self.kvorum.ask("PEXPIRETIME", "k"), future)
-        # Without the limit, the writes that the node has yet to read would reach the next test.
-        wait_for(lambda: "connected_clients:1\r" in self.cluster.ask(2, "INFO", "clients"),
-                 "the end of the import's connections")
 
     def test_fields_of_a_hash_that_shrinks_at_the_activation_get_their_own_deadlines(self):
         future, kept = 1 << 42, [f"kept{i}" for i in range(20)]
