@@ -348,6 +348,7 @@ class Scaling(PodsTest):
     def test_a_node_that_is_down_at_a_scale_down_is_removed_and_can_come_back(self):
         self.release.apply({"replicas": 4})
         self.wait_for_cluster(4)
+        self.nodes[0].ask("KV.KEYSPACE", "DROP", "fast")  # it may not be marked as unused yet
         self.kubelet.unschedulable = {"kvorum-3"}
         self.kill(self.nodes[3:4])
         self.release.apply({"replicas": 3})
@@ -363,6 +364,7 @@ class Scaling(PodsTest):
         with self.nodes[0].connect() as connection:
             connection.ask("SELECT", "fast")
             connection.ask("KV.AT", "all", "SET", "k", "v")
+            connection.ask("FLUSHDB")  # empty replicas prove nothing about the one that is down
         self.kubelet.unschedulable = {"kvorum-2"}
         self.kill(self.nodes[2:3])
         self.scale(2)

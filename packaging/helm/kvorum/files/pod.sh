@@ -65,7 +65,7 @@ may_ignore_zones() {
   api "$workload" && echo "$reply" | grep -q '"kvorum/ignore-zones":"true"'
 }
 
-# The cluster refuses a removal that would cost the majority, also with --force.
+# The cluster refuses a removal that would cost the majority, or could lose leaderless writes.
 remove() {
   ! may_ignore_zones || set -- "$@" --ignore-zones
   log "$(kvorum members -h "$asked" remove "$@" --no-wait 2>&1 </dev/null)"
@@ -396,27 +396,13 @@ keep_bootstrap_mark() {
   return 1
 }
 
-# Every cluster has the leaderless keyspace `fast`. Succeeds if there is no other one, and no
-# running member has any leaderless data.
-is_leaderless_unused() {
-  keyspaces=$(kvorum cli -h "$KVORUM_HOST" KV.KEYSPACE LIST) &&
-    keyspaces=$(echo "$keyspaces" | sed '/ "fast"$/d; s/^ *[0-9]*)/KV.KEYSPACE DESCRIBE/' |
-      kvorum cli -h "$KVORUM_HOST") || return
-  case $keyspaces in *'"leaderless"'*) return 1 ;; esac
-  for running in $(echo "$members" | awk '$3 == "up" { print $1 }'); do
-    kvorum cli -h "$(pod_host "$running")" KV.STATUS |
-      grep -q '^leaderless: rows:0 tombstones:0 ' || return
-  done
-}
-
 # The members are read before the replicas, so a node that a scale-up has just added is not surplus.
 remove_abandoned() {
   read_members "$KVORUM_HOST" || return
   down=$(echo "$members" | awk '$3 == "down" { print $1 ":" $2 }')
   [ -n "$down" ] && read_replicas || return
   for member in $down; do
-    is_surplus "${member%:*}" || continue
-    if is_leaderless_unused; then remove "${member#*:}" --force; else remove "${member#*:}"; fi
+    ! is_surplus "${member%:*}" || remove "${member#*:}"
   done
 }
 

@@ -21,7 +21,7 @@ namespace {
 
 bool holds_leaderless_data(const KeyspaceTable& table, NodeId node) {
   return std::ranges::any_of(table.keyspaces, [node](const Keyspace& one) {
-    return one.leaderless() && one.placement.names(node);
+    return one.leaderless() && !one.use.is_unused() && one.placement.names(node);
   });
 }
 

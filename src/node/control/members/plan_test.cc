@@ -207,6 +207,16 @@ TEST_F(PlanTest, OneChangeAtATimeButForNodesThatAreDown) {
   EXPECT_EQ(refusal(2, true), "");
 }
 
+TEST_F(PlanTest, ADownNodeNeedsNoForceOnlyWhileFastIsKnownToBeUnused) {
+  using enum KeyspaceUse::State;
+  found("1,2,3");
+  std::erase(view.up, NodeId(3));
+  for (const auto state : {kUnknown, kUnused, kUsed}) {
+    fast().use.state = state;
+    EXPECT_EQ(refusal(3).empty(), state == kUnused) << refusal(3);
+  }
+}
+
 TEST_F(PlanTest, ALeavingNodeThatGoesDownIsLostOnlyIfItsRemovalWasForced) {
   for (const bool force : {false, true}) {
     table = {};
