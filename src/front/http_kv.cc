@@ -70,12 +70,11 @@ struct ExpiryRead {
 
 class KvExchange final : public Exchange {
  public:
-  KvExchange(Ask ask, Method method, Words command, Conditions conditions, ClusterId cluster)
+  KvExchange(Ask ask, Method method, Words command, Conditions conditions)
       : Exchange(std::move(ask)),
         method_(method),
         command_(std::move(command)),
-        conditions_(std::move(conditions)),
-        cluster_(cluster) {}
+        conditions_(std::move(conditions)) {}
 
   // Before begin(), for a PUT of this key.
   void keep_ttl_of(Bytes key) { ttl_key_ = std::move(key); }
@@ -214,7 +213,7 @@ class KvExchange final : public Exchange {
       response.add_field("Kvorum-Context", context);
     }
     if (!receipt_->leaderless) {
-      response.add_field("Kvorum-Session", position(*receipt_, cluster_, ask().session));
+      response.add_field("Kvorum-Session", position(*receipt_, marks_.token_id, ask().session));
     } else if (!marks_.token.empty()) {
       response.add_field("Kvorum-Session", marks_.token);
     }
@@ -256,7 +255,6 @@ class KvExchange final : public Exchange {
   std::optional<Bytes> ttl_key_;          // until its expiry time has been read
   std::optional<ExpiryRead> first_read_;  // at the request's level
   std::optional<Error> denied_;           // that read, for lack of a permission
-  ClusterId cluster_;
   std::optional<Receipt> receipt_;
   Marks marks_;
 };
@@ -388,7 +386,7 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
     command.push_back(*key);
   }
   auto exchange = std::make_unique<KvExchange>(std::move(*ask), request.method, std::move(command),
-                                               std::move(*conditions), options.cluster);
+                                               std::move(*conditions));
   if (*keeps_ttl) {
     exchange->keep_ttl_of(std::move(*key));
   }

@@ -23,6 +23,7 @@ struct Marks {
   std::string waited_for;  // "2,3": other nodes that it asked
   // If not empty, it replaces `context` for a client that does not receive the values of a read.
   std::string context_without_values = {};
+  ClusterId token_id = {};  // also in ordered keyspaces: what the cluster's session tokens carry
 };
 
 // A field as KV.RECEIPT tells it.

@@ -106,8 +106,8 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
     const auto* keyspace = deps_.keyspaces.of(session);
     return reply.bulk(keyspace != nullptr && keyspace->leaderless()
                           ? deps_.tokens.format(session)
-                          : to_string(SessionToken{deps_.membership.token_id(),
-                                                   session.seen_partition, session.seen_index}));
+                          : to_string(SessionToken{deps_.cluster.token_id(), session.seen_partition,
+                                                   session.seen_index}));
   }
   session.audit_number = 0;
   const bool fresh = same_word(args[1], "NEW");
@@ -133,7 +133,7 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
   if (!token) {
     return reply.error(token.error());
   }
-  if (token->cluster != deps_.membership.token_id()) {
+  if (!deps_.cluster.accepts_token(token->cluster)) {
     return reply.error(
         {ErrorCode::kToken,
          "the session token belongs to another cluster, or is from before a recovery"});
@@ -169,7 +169,7 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
     }
   };
   if (keyspace->leaderless()) {
-    const auto replicas = keyspace->replicas(id, deps_.membership.founders());
+    const auto replicas = keyspace->replicas(id, deps_.cluster.membership.founders());
     reply.map(3);
     reply.bulk("slot");
     reply.integer(slot.value());

@@ -4,7 +4,7 @@
 #include "commands/arguments.h"
 #include "model/reply.h"
 #include "node/base/cluster/keyspaces.h"
-#include "node/base/cluster/membership.h"
+#include "node/base/cluster/module.h"
 #include "node/base/runtime.h"
 #include "node/base/session/handlers.h"
 #include "node/base/session/session.h"
@@ -19,7 +19,7 @@ class ConsistencyCommands {
  public:
   struct Deps {
     Runtime& runtime;
-    Membership& membership;
+    const ClusterModule& cluster;
     const Keyspaces& keyspaces;
     const Metadata& metadata;
     Partitions& partitions;

@@ -29,8 +29,7 @@ RequestPtr MetadataWait::for_version(const Session& session, Args args, Instant 
 
 RequestPtr MetadataWait::for_token(const Session& session, Args args, Instant arrived) {
   const auto token = parse_token(args.back());
-  const bool is_unknown = token && token->index &&
-                          token->cluster == cluster_.membership.token_id() &&
+  const bool is_unknown = token && token->index && cluster_.accepts_token(token->cluster) &&
                           (token->partition >= cluster_.metadata.keyspaces().next_partition ||
                            cluster_.metadata.is_reserved(token->partition));
   return is_unknown && !KVORUM_MUTANT(kEarlyToken) ? until_current(session, args, arrived)

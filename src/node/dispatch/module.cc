@@ -59,7 +59,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                   batch,
                   metadata_wait,
                   deps.leaderless.first_write}),
-      consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
+      consistency_commands({deps.runtime, deps.cluster, deps.cluster.keyspaces,
                             deps.cluster.metadata, deps.partitions, deps.ordered.groups,
                             deps.leaderless.tokens, levels}),
       replica_waits(

@@ -8,6 +8,7 @@ import select
 import signal
 import socket
 import unittest
+import urllib.request
 
 from harness import RespError, release, run, wait_for
 from peers_harness import PeersTest
@@ -328,6 +329,27 @@ class Changes(PeersTest):
             run(*restore, "--node", node, "--data", self.path(f"node{node}"))
             self.start(node, peers=self.peers(1, 2))
         wait_for(lambda: self.ask(2, "GET", "k") == "v", "the restored data")
+
+    def test_a_second_restore_refuses_the_session_tokens_of_the_first(self):
+        def restore():
+            self.lose_disk(1)
+            run("restore", self.path("backup"), "--node", 1, "--data", self.path("node1"))
+            self.start(1, peers=self.peers(1))
+            self.wait_until_ready(1)
+
+        def http_token():
+            url = f"http://127.0.0.1:{self.port(1) + 2000}/v1/kv/k"
+            with urllib.request.urlopen(url) as response:
+                return response.headers["Kvorum-Session"]
+        self.form(1)
+        wait_for(lambda: self.ask(1, "KV.BACKUP", "FORGET") == "OK", "cluster version 22")
+        run("backup", "-p", self.port(1), "--out", self.path("backup"))
+        restore()
+        tokens = (self.ask(1, "KV.SESSION"), http_token())
+        self.assertEqual([self.ask(1, "KV.SESSION", token) for token in tokens], ["OK"] * 2)
+        restore()
+        for token in tokens:
+            self.assertRaisesRegex(RespError, "^TOKEN", self.ask, 1, "KV.SESSION", token)
 
 
 class Credentials(PeersTest):

@@ -41,7 +41,7 @@ class Membership {
   bool contains(NodeId node) const;
   MemberState own_state() const;
   bool is_removed() const { return own_state() >= MemberState::kStopping; }
-  // Session tokens carry it. It changes with a recovery, which may have lost what they name.
+  // Session tokens include it. It changes with a recovery, which may have lost what they name.
   ClusterId token_id() const {
     return ClusterId(options_.cluster.value() ^ list_.recovery.value());
   }

@@ -1,5 +1,6 @@
 #include "node/base/cluster/module.h"
 
+#include <bit>
 #include <memory>
 
 #include "base/ascii.h"
@@ -10,6 +11,23 @@
 #include "node/base/session/request.h"
 
 namespace kvorum::node {
+namespace {
+
+// Rotated, because after a recovery Membership::token_id() includes the same number.
+ClusterId bootstrap_token_id(const ClusterModule& cluster) {
+  return ClusterId(cluster.membership.token_id().value() ^
+                   std::rotl(cluster.bootstrap.formation().value(), 1));
+}
+
+}  // namespace
+
+ClusterId ClusterModule::token_id() const {
+  return version.allows(kBootstrapTokensSince) ? bootstrap_token_id(*this) : membership.token_id();
+}
+
+bool ClusterModule::accepts_token(ClusterId id) const {
+  return id == bootstrap_token_id(*this) || id == membership.token_id() || !bootstrap.formation();
+}
 
 ClusterModule::ClusterModule(const Deps& deps)
     : membership(deps.runtime.options()),
@@ -27,6 +45,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       value_limit(deps.runtime.options(), settings),
       keyspaces(membership, metadata, health, version, changes) {
   define_client_limit(settings, deps.sessions.memory(), deps.runtime.options().memory_budget);
+  deps.sessions.set_token_id([this] { return token_id(); });
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);
   handlers.on_request(

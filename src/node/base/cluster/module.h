@@ -24,6 +24,8 @@
 
 namespace kvorum::node {
 
+inline constexpr FeatureVersion kBootstrapTokensSince(22);
+
 struct ClusterModule {
   struct Deps {
     Runtime& runtime;
@@ -34,6 +36,12 @@ struct ClusterModule {
 
   explicit ClusterModule(const Deps& deps);
   ClusterModule(const ClusterModule&) = delete;  // its parts refer to one another
+
+  // What session tokens carry. It includes the bootstrap id, because clusters can share a cluster
+  // id, as two restores of one backup do.
+  ClusterId token_id() const;
+  // Tokens of older cluster versions stay valid. A node that has met no cluster yet accepts all.
+  bool accepts_token(ClusterId id) const;
 
   Membership membership;
   PeerHealth peer_health;

@@ -129,7 +129,9 @@ bool Sessions::has_room(Session& session) {
 
 void Sessions::reply_receipt(Receipt receipt, ReplyWriter& reply) const {
   receipt.node = runtime_.self();
-  reply.receipt(receipt, {});
+  Marks marks;
+  marks.token_id = token_id_();
+  reply.receipt(receipt, marks);
 }
 
 void Sessions::throttle(std::size_t waiting_bytes) {

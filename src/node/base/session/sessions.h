@@ -77,6 +77,8 @@ class Sessions {
                                     : connections_.has_memory(session.id, reply_bytes));
   }
   void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
+  // The source of Marks::token_id.
+  void set_token_id(std::function<ClusterId()> source) { token_id_ = std::move(source); }
 
   // Before the reply to a write. A lane passes it on to its connection with that reply.
   void note_taken(Session& session, const kv::Taken& taken) const {
@@ -107,6 +109,7 @@ class Sessions {
   ConnId last_lane_{kLaneBit};
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   OnTaken on_taken_ = [](Session&, const kv::Taken&) {};
+  std::function<ClusterId()> token_id_ = [] { return ClusterId(); };
   bool paused_ = false;
 };
 

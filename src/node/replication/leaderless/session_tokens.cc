@@ -55,7 +55,7 @@ void SessionTokens::note_start(dynamo::Token& token, WallMs now) const {
 }
 
 std::string SessionTokens::format(const Session& session) const {
-  auto text = fmt::format("{}{:016x}-{}", kLeaderlessToken, membership_.token_id().value(),
+  auto text = fmt::format("{}{:016x}-{}", kLeaderlessToken, cluster_.token_id().value(),
                           dynamo::to_text(session.leaderless.token));
   return text + fmt::format("-{:08x}", sum_of(text));
 }
@@ -68,7 +68,7 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   if (!cluster || text.size() <= kClusterDigits || text[kClusterDigits] != '-') {
     return fail(ErrorCode::kToken, "invalid session token");
   }
-  if (ClusterId(*cluster) != membership_.token_id()) {
+  if (!cluster_.accepts_token(ClusterId(*cluster))) {
     return fail(ErrorCode::kToken,
                 "the session token belongs to another cluster, or is from before a recovery");
   }
@@ -99,6 +99,7 @@ void SessionTokens::reply_receipt(const Session& session, ReplyWriter& reply) co
   auto receipt = session.receipt;
   receipt.node = runtime_.self();
   Marks marks;
+  marks.token_id = cluster_.token_id();
   // With conflict=merge, no write accepts a context, and ETags are derived from its text.
   const auto key_hash =
       version_.allows(kContextKeysSince) && !receipt.merges ? session.leaderless.context_key : 0;

@@ -18,6 +18,7 @@ class SessionTokens {
  public:
   SessionTokens(Runtime& runtime, ClusterModule& cluster, Leaderless& leaderless)
       : runtime_(runtime),
+        cluster_(cluster),
         membership_(cluster.membership),
         clock_(cluster.clock),
         keyspaces_(cluster.keyspaces),
@@ -41,6 +42,7 @@ class SessionTokens {
   void note_start(dynamo::Token& token, WallMs now) const;
 
   Runtime& runtime_;
+  const ClusterModule& cluster_;
   Membership& membership_;
   ClusterClock& clock_;
   const Keyspaces& keyspaces_;
