@@ -7,6 +7,7 @@
 #include "app/server/server_shell.h"
 #include "commands/prefixes.h"
 #include "node/base/session/session.h"
+#include "node/node.h"
 
 namespace kvorum::app {
 namespace {
@@ -58,6 +59,13 @@ void CourseObserver::on_receive(const dynamo::Message& message) {
 void CourseObserver::on_drain(const node::Node& node, const node::Output& out) {
   if (requests_ != nullptr) {
     requests_->release_writers();
+  }
+  if (requests_ != nullptr && requests_->awaits_bootstrap()) {
+    PeerHello hello;
+    node.greet(hello);
+    if (hello.formation) {
+      requests_->on_bootstrap(hello.formation);
+    }
   }
   if (is_verbose_) {
     activity_.on_drain(node, out);

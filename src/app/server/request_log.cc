@@ -40,6 +40,27 @@ std::uint32_t highest_logged_client(const std::string& path) {
   return highest;
 }
 
+// Empty if the file has no rows.
+std::string logged_session(const std::string& path) {
+  std::string line;
+  if (std::error_code unreadable; std::filesystem::is_regular_file(path, unreadable)) {
+    std::ifstream file(path);
+    std::getline(file, line);
+  }
+  return line.substr(0, line.find(','));
+}
+
+// Returns the new name, which `kvorum check` does not combine with other logs.
+Result<std::string> rename_earlier_log(const std::string& path) {
+  std::error_code error;
+  auto name = path + ".1";
+  for (int number = 2; std::filesystem::exists(name, error); ++number) {
+    name = fmt::format("{}.{}", path, number);
+  }
+  std::filesystem::rename(path, name, error);
+  return error ? Result<std::string>(fail(ErrorCode::kIo, "{}", error.message())) : name;
+}
+
 bool may_change_keys(const auto& spec) {
   return (spec.has(cmd::kWrite) && spec.handler == node::Handler::kData) ||
          (spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly));
@@ -128,17 +149,42 @@ class RequestLog::Operation final : public node::RequestTrace {
   std::optional<HistoryRecord> record_;
 };
 
-Result<std::unique_ptr<RequestLog>> RequestLog::open(const std::string& path, ClusterId cluster) {
+Result<std::unique_ptr<RequestLog>> RequestLog::open(const std::string& path,
+                                                     Formation bootstrap_id) {
   auto log = std::make_unique<RequestLog>();
   log->path_ = path;
-  log->session_ = fmt::to_string(cluster.value());
   log->last_client_ = highest_logged_client(path);
-  log->has_earlier_rows_ = log->last_client_ > 0;
+  if (bootstrap_id) {
+    // A recovery changes the id, but continues the history.
+    const auto logged = logged_session(path);
+    log->session_ = logged.empty() ? fmt::to_string(bootstrap_id.value()) : logged;
+  }
   log->file_.open(path, std::ios::app | std::ios::binary);
   if (!log->file_) {
     return fail(ErrorCode::kIo, "{}: {}", path, std::strerror(errno));
   }
   return log;
+}
+
+void RequestLog::on_bootstrap(Formation bootstrap_id) {
+  session_ = fmt::to_string(bootstrap_id.value());
+  if (const auto logged = logged_session(path_); !logged.empty() && logged != session_) {
+    if (const auto name = rename_earlier_log(path_)) {
+      spdlog::info("{} was the log of another cluster, and is now {}", path_, *name);
+      file_ = std::ofstream(path_, std::ios::app | std::ios::binary);
+      last_client_ = early_rows_.empty() ? 0 : last_client_;
+    } else {
+      spdlog::warn("{} is the log of another cluster, and cannot be renamed: {}", path_,
+                   name.error().detail);
+      append_row(unrecorded_row("BOOTSTRAP"));
+    }
+  }
+  if (early_bytes_ > kMaxEarlyBytes) {
+    append_row(unrecorded_row("EARLIER-REQUESTS"));
+  }
+  for (const auto& row : std::exchange(early_rows_, {})) {
+    append_row(row);
+  }
 }
 
 std::unique_ptr<node::RequestTrace> RequestLog::on_request(const node::Session& session,
@@ -164,8 +210,7 @@ std::unique_ptr<node::RequestTrace> RequestLog::on_request(const node::Session& 
              !std::exchange(has_warned_of_writes_, true)) {
     const auto name = upper(command.spec->name);
     spdlog::warn("{} has no row for {}, so its history cannot be checked", path_, name);
-    append_row(fmt::format("{},{},{},{},{},req,", session_, ++last_client_, kUnrecordedWrite, name,
-                           logged_time_ms()));
+    append_row(unrecorded_row(name));
   }
   auto& replies = writers_[session.id];
   if (replies == nullptr) {
@@ -189,13 +234,32 @@ std::uint32_t RequestLog::take_client_number(node::ConnId conn) {
 }
 
 void RequestLog::append(const HistoryRecord& record, bool is_response) {
-  append_row(csv_row(session_, record, logged_time_ms(), is_response));
+  append_row(csv_row("", record, logged_time_ms(), is_response));
 }
 
 void RequestLog::append_row(const std::string& row) {
-  if (file_ && !(file_ << row + '\n' << std::flush)) {
-    spdlog::warn("{}: {}; the log of requests ends here", path_, std::strerror(errno));
+  if (awaits_bootstrap()) {
+    early_bytes_ += row.size();
+    if (early_bytes_ <= kMaxEarlyBytes) {
+      early_rows_.push_back(row);
+    }
+  } else if (file_ && !(file_ << session_ + row + '\n' << std::flush)) {
+    spdlog::warn("{}: {}; the log of requests ends here, and cannot be checked", path_,
+                 std::strerror(errno));
+    mark_as_incomplete();
   }
+}
+
+std::string RequestLog::unrecorded_row(ByteView what) {
+  return fmt::format(",{},{},{},{},req,", ++last_client_, kUnrecordedWrite, what, logged_time_ms());
+}
+
+// It overwrites the end of the file, because the disk may be full.
+void RequestLog::mark_as_incomplete() {
+  file_.close();
+  const auto row = fmt::format("\n{}{}\n", session_, unrecorded_row("LATER-REQUESTS"));
+  std::fstream file(path_, std::ios::in | std::ios::out | std::ios::binary);
+  file.seekp(-std::ssize(row), std::ios::end) << row;
 }
 
 }  // namespace kvorum::app

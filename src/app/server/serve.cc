@@ -29,6 +29,7 @@
 #include "base/address.h"
 #include "kv/commands/dump/limits.h"
 #include "net/loop.h"
+#include "node/base/cluster/forming.h"
 #include "node/base/cluster/membership.h"
 #include "node/base/disk.h"
 #include "node/base/version.h"
@@ -163,19 +164,14 @@ void log_start(const ServerFlags& flags, const ClusterConfig& config, const Node
 }
 
 // A server without its log of requests is still of use.
-std::unique_ptr<RequestLog> open_request_log(const ServerFlags& flags, const ClusterConfig& config,
-                                             const node::Identity& identity) {
+std::unique_ptr<RequestLog> open_request_log(const ServerFlags& flags, const store::Store& store) {
   if (flags.record.empty()) {
     return nullptr;
   }
-  auto log = RequestLog::open(flags.record, config.cluster);
+  auto log = RequestLog::open(flags.record, node::read_formation(store).value_or(Formation()));
   if (!log) {
     spdlog::warn("{}; the requests are not recorded", log.error().detail);
     return nullptr;
-  }
-  if (identity.boot == 1 && (*log)->has_earlier_rows()) {
-    spdlog::warn("{} has rows from before this node's first start, which may mislead a check",
-                 flags.record);
   }
   return std::move(*log);
 }
@@ -225,7 +221,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   }
   const auto raised = std::make_shared<RaisedSizes>();
   const auto announced = std::make_shared<AnnouncedAddresses>();
-  const auto requests = open_request_log(flags, config, *identity);
+  const auto requests = open_request_log(flags, **store);
   auto server = net::Server::create(with_request_log(
       requests.get(), with_member_check(**store, server_options(flags, config, self, *identity,
                                                                 raised, announced))));
