@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/base/cluster/last_backup.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -158,7 +159,8 @@ void FollowerRequest::reply(Session& session) {
                                             deps_.cluster.version.current(),
                                             time_,
                                             deps_.cluster.metadata.keyspaces(),
-                                            {}});
+                                            {},
+                                            history_time(deps_.partitions.machine())});
   std::vector<ByteView> parts{head};
   std::deque<Bytes> ids;
   for (const auto& [id, wanted] : wanted_) {

@@ -93,10 +93,11 @@ struct LogReply {
   std::uint32_t cluster_version = 0;
   WallMs time;  // `keyspaces` has every change that was acknowledged before this Unix time
   KeyspaceTable keyspaces;
-  std::map<PartitionId, LogPiece> pieces;  // one for each partition of the request
+  std::map<PartitionId, LogPiece> pieces;   // one for each partition of the request
+  std::optional<WallMs> history_time = {};  // of the last KV.BACKUP CONFIRM
 
   static void each_field(auto& self, auto& field) {
-    field(self.cluster, self.bootstrap_id, self.cluster_version, self.time);
+    field(self.cluster, self.bootstrap_id, self.cluster_version, self.time, self.history_time);
     field.converted(
         self.keyspaces, [](const KeyspaceTable& table) { return encode(table); }, decode_keyspaces);
     field.rest(self.pieces);  // so that a node can append them without copying

@@ -345,6 +345,7 @@ TEST_F(FollowedLog, AllNodesReportTheTimeUntilItIsForgottenOrRestored) {
   expect_time(0);
   ASSERT_EQ(cluster->ask(2, "KV.BACKUP CONFIRM 1001999"), "OK");
   expect_time(1001);
+  EXPECT_EQ(decode_reply(ask_log(1, {{{kFirst, std::nullopt}}})).history_time, WallMs(1001999));
   for (int repeat = 0; repeat < 2; ++repeat) {
     ASSERT_EQ(cluster->ask(3, "KV.BACKUP FORGET"), "OK");
     expect_time(0);
