@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "front/advice_json.h"
+#include "text/counts.h"
 #include "text/table.h"
 
 namespace kvorum::app {
@@ -117,9 +118,10 @@ void print_advice(const wire::Reply& advice, bool all) {
     print_advice_table(rows);
   }
   const auto nodes = field_of(advice, "nodes").elements.size();
-  fmt::print("\nObserved {} requests in {} s on {} of {} nodes.{}\n",
-             field_of(advice, "requests").integer, field_of(advice, "observed_ms").integer / 1000,
-             nodes, nodes + field_of(advice, "silent_nodes").elements.size(),
+  const auto requests = static_cast<std::uint64_t>(field_of(advice, "requests").integer);
+  fmt::print("\nObserved {} in {} s on {} of {}.{}\n", counted(requests, "request"),
+             field_of(advice, "observed_ms").integer / 1000, nodes,
+             counted(nodes + field_of(advice, "silent_nodes").elements.size(), "node"),
              all || rows.empty() ? "" : " --all lists every prefix.");
   for (const auto& note : field_of(advice, "notes").elements) {
     fmt::print("{}\n", printable(note.text));

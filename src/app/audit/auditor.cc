@@ -166,8 +166,8 @@ class Auditor {
 
   void collect_news() {
     if (!is_announced_) {
-      news_.push_back(fmt::format("Auditing {} of {} nodes for {} s. Ctrl-C ends the audit early.",
-                                  recorded_nodes(), pollers_.size(),
+      news_.push_back(fmt::format("Auditing {} of {} for {} s. Ctrl-C ends the audit early.",
+                                  recorded_nodes(), counted(pollers_.size(), "node"),
                                   std::chrono::duration<double>(options_.duration).count()));
     }
     for (const auto& [id, node] : state_.nodes) {

@@ -97,9 +97,10 @@ void BackupInput::draw_progress() {
 }
 
 std::string BackupInput::summary() const {
-  return fmt::format("{} in {} keyspaces ({}), taken from cluster {:016x} at {:%F %T} UTC",
-                     counted(keys_, "key", Digits::kWithCommas), header_.keyspaces.keyspaces.size(),
-                     size_text(bytes_), header_.cluster.value(),
+  return fmt::format("{} in {} ({}), taken from cluster {:016x} at {:%F %T} UTC",
+                     counted(keys_, "key", Digits::kWithCommas),
+                     counted(header_.keyspaces.keyspaces.size(), "keyspace"), size_text(bytes_),
+                     header_.cluster.value(),
                      fmt::gmtime(static_cast<std::time_t>(header_.time.value() / 1000)));
 }
 

@@ -14,6 +14,7 @@
 #include "health/decode.h"
 #include "lab/applications/application.h"
 #include "lab/runner/play.h"
+#include "text/counts.h"
 
 namespace kvorum::app {
 namespace {
@@ -56,8 +57,8 @@ std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& actio
 // All that a target can't do is found before anything is asked of it.
 Result<void> check(const lab::Scenario& scenario, const Target& target) {
   if (target.endpoints.size() != scenario.nodes) {
-    return fail(ErrorCode::kConfig, "the scenario has {} nodes, but --target lists {}",
-                scenario.nodes, target.endpoints.size());
+    return fail(ErrorCode::kConfig, "the scenario has {}, but --target lists {}",
+                counted(scenario.nodes, "node"), target.endpoints.size());
   }
   if (target.wait >= scenario.nodes) {
     return fail(ErrorCode::kConfig, "--wait {}: there are {} replicas", target.wait,

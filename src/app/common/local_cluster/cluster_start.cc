@@ -25,6 +25,7 @@
 #include "client/login.h"
 #include "front/http_origin.h"
 #include "model/levels/level_table.h"
+#include "text/counts.h"
 
 namespace kvorum::app {
 namespace {
@@ -244,7 +245,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
     std::erase_if(members, [](const Member& member) { return member.process.wait(Duration(0)); });
     auto now = running(dir, current);
     if (number != 0) {
-      fmt::print("stopping {} nodes\n", now.size());
+      fmt::print("stopping {}\n", counted(now.size(), "node"));
       stop_all(now);
       return kOk;
     }
