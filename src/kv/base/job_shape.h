@@ -87,7 +87,7 @@ struct WriteEffect {
   LimitState limits;
   bool ignores_maxmemory = false;
   bool adds_keys = false;
-  // A script that only removes, and replies with a string as long as the element that it has named.
+  // A script that only removes, and replies with the element that it has removed.
   bool returns_element = false;
   std::uint64_t bytes_before = 0;  // the partition's logical size
   std::uint64_t bytes = 0;

@@ -43,7 +43,7 @@ class GrowthMeter {
     effect_.shape.add(spec, set != nullptr ? table.logical_bytes(*set) : 0,
                       is_transaction_ && !is_in_script_);
     if (spec.queue_use == cmd::QueueUse::kTake) {
-      element_bytes_ = call.args.back().size();
+      element_ = call.args.back();
     }
   }
 
@@ -53,9 +53,8 @@ class GrowthMeter {
   }
   const WriteEffect& finish(const Table& table, ByteView reply) {
     const auto& shape = effect_.shape;
-    effect_.returns_element = element_bytes_ && !shape.adds_other && !shape.appends &&
-                              reply.starts_with('$') &&
-                              recorded_bulk(reply).size() == *element_bytes_;
+    effect_.returns_element = element_ && !shape.adds_other && !shape.appends &&
+                              reply.starts_with('$') && recorded_bulk(reply) == *element_;
     effect_.adds_keys = has_added_keys(table);
     effect_.bytes = table.logical_bytes();
     return effect_;
@@ -65,7 +64,7 @@ class GrowthMeter {
   WriteEffect effect_;
   std::size_t keys_before_;
   std::size_t key_bytes_before_;
-  std::optional<std::size_t> element_bytes_;  // of the last one that a call has named and removed
+  std::optional<Bytes> element_;  // the last one that a call has named and removed
   bool is_transaction_;
   bool is_in_script_ = false;
 };

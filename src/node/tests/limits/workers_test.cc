@@ -195,6 +195,7 @@ TEST_P(WorkersAt, AScriptTakesNoJobThatCouldNotBePutBack) {
   if (!is_disk()) {  // where every script is refused by now
     EXPECT_EQ(take("other"), "\"a\"");
     EXPECT_EQ(client().ask("EVAL return(redis.call('ZREM','due','b')) 0"), "1");
+    EXPECT_EQ(client().ask("EVAL redis.call('LREM','jobs',1,'d');return('x') 0"), "\"x\"");
   }
   EXPECT_EQ(client().ask("ZREM due c"), "1");
 }
