@@ -85,6 +85,7 @@ void FreeSpace::measure() {
   if (!disk_.GetFreeSpace(options_.path, {}, &free_, nullptr).ok()) {
     free_ = kEndlessBytes;  // the file system does not report it, so writes will find out
   }
+  merged_bytes_ = disk_.merged_bytes();
   measured_at_ = std::chrono::steady_clock::now();
   writes_left_ = kUnmeasuredWrites;
   written_bytes_ = 0;
@@ -216,7 +217,8 @@ Space FreeSpace::check() {
   const auto unflushed = backlog_().unflushed_bytes;
   const bool is_idle = std::exchange(unflushed_at_check_, unflushed) == unflushed;
   idle_checks_ = is_idle ? idle_checks_ + 1 : 0;
-  const auto wanted = needed_ + written_bytes_;
+  // A running compaction uses the space that was kept for it, so that space is not missing.
+  const auto wanted = needed_ - std::min(needed_, merged_bytes_) + written_bytes_;
   return {true, room_in(free_ + disk_.held()), needed_, wanted - std::min(wanted, free_)};
 }
 

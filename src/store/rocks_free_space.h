@@ -99,6 +99,7 @@ class FreeSpace {
   std::chrono::steady_clock::time_point measured_at_;
   std::uint64_t free_ = 0;
   std::uint64_t needed_ = 0;  // below that, space is low
+  std::uint64_t merged_bytes_ = 0;
   // Since then.
   std::size_t written_bytes_ = 0;
   int writes_left_ = 0;  // before the next one

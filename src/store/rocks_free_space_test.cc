@@ -28,6 +28,46 @@ rocksdb::DB* open_plain(const TemporaryFolder& folder) {
   return db;
 }
 
+struct FixedFreeSpace final : rocksdb::FileSystemWrapper {
+  FixedFreeSpace() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  const char* Name() const override { return "FixedFreeSpace"; }
+  rocksdb::IOStatus GetFreeSpace(const std::string&, const rocksdb::IOOptions&,
+                                 std::uint64_t* bytes, rocksdb::IODebugContext*) override {
+    *bytes = free;
+    return rocksdb::IOStatus::OK();
+  }
+
+  std::uint64_t free = 0;
+};
+
+TEST(FreeSpace, TheOutputOfARunningCompactionIsNotMissingSpace) {
+  constexpr std::size_t kOutputBytes = 4096;
+  const TemporaryFolder folder;
+  const std::unique_ptr<rocksdb::DB> db(open_plain(folder));
+  RocksOptions options;
+  options.path = folder.database();
+  const auto system = std::make_shared<FixedFreeSpace>();
+  system->free = options.reserve_bytes / 2;
+  const auto disk = std::make_shared<FullDiskFileSystem>(system, options.path, 0);
+  TablePacer pacer;
+  FreeSpace space(options, *disk, pacer, [] { return FreeSpace::Backlog{.usual_tables = 4}; });
+  rocksdb::DBOptions unused;
+  space.configure(unused);
+  space.attach(*db, db->DefaultColumnFamily());
+  const auto missing = space.check().missing;
+  ASSERT_GT(missing, 0U);
+
+  const auto name = options.path + "/output";
+  disk->begin_merge(name);
+  std::unique_ptr<rocksdb::FSWritableFile> file;
+  ASSERT_TRUE(disk->NewWritableFile(name, {}, &file, nullptr).ok());
+  ASSERT_TRUE(file->Append(std::string(kOutputBytes, 'v'), {}, nullptr).ok());
+  system->free -= kOutputBytes;
+  EXPECT_EQ(space.check().missing, missing);
+  MergeWatch(disk).OnCompactionCompleted(db.get(), {});
+  EXPECT_EQ(space.check().missing, missing + kOutputBytes);
+}
+
 TEST(FreeSpace, AnOptionCountsAsChangedIfItIsInEffect) {
   const TemporaryFolder folder;
   FailsAfterApplying db(open_plain(folder));

@@ -65,6 +65,7 @@ class FullDiskFile final : public rocksdb::FSWritableFileOwnerWrapper {
     }
     if (status.ok()) {
       size_ = offset + data.size();
+      system_.merged_bytes_ += use_ == Use::kMerge ? data.size() : 0;
     }
     return system_.lacks_space(status) && may_stop ? system_.stop_merge() : status;
   }

@@ -55,6 +55,9 @@ class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
 
   // The file that RocksDB will open next under that name is a merge's.
   void begin_merge(const std::string& name);
+  // What merges have written since one last ended. They free about as much when they end.
+  std::uint64_t merged_bytes() const { return merged_bytes_; }
+  void end_merge() { merged_bytes_ = 0; }
   // Whether the error is that of a merge which lacked room.
   static bool is_stopped_merge(const rocksdb::Status& status);
   // Whether a merge was stopped for lack of room since this was last asked.
@@ -78,6 +81,7 @@ class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
   const std::uint64_t reserve_bytes_;
   DiskQuota quota_;
   std::atomic<std::uint64_t> held_ = 0;
+  std::atomic<std::uint64_t> merged_bytes_ = 0;
   std::atomic<bool> merge_stopped_ = false;
   std::mutex mutex_;
   std::condition_variable wake_;
@@ -96,6 +100,9 @@ class MergeWatch final : public rocksdb::EventListener {
     if (info.reason == rocksdb::TableFileCreationReason::kCompaction) {
       files_->begin_merge(info.file_path);
     }
+  }
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    files_->end_merge();
   }
 
  private:
