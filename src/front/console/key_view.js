@@ -291,15 +291,17 @@ export async function request({ method, keyspace, key, node, level, value }, par
   byId("receipts").prepend(item);
   byId("receipts").children[MAX_RECEIPTS]?.remove();
   const body = method === "PUT" ? value : null;
-  const approved = parameters ?? await APPROVALS[method]?.(cluster, where, body) ?? {};
+  const approved =
+    parameters ? { query: parameters } : await APPROVALS[method]?.(cluster, where, body) ?? {};
   if (typeof approved === "string") {
     item.replaceChildren(html("h3", title, badge("", approved)));
     return null;
   }
+  const { query = {}, headers = {} } = approved;
   const start = performance.now();
   const response = await sendThrough(node,
-    `v1/kv/?${queryOf({ ...where, level: utf8(level) || undefined, ...approved })}`, {
-      method, headers: token ? { "Kvorum-Session": token } : {}, body,
+    `v1/kv/?${queryOf({ ...where, level: utf8(level) || undefined, ...query })}`, {
+      method, headers: { ...headers, ...(token && { "Kvorum-Session": token }) }, body,
     }).catch((error) => error);
   const elapsed = html("small", duration(1000 * (performance.now() - start)));
   if (SESSION_LEVELS.includes(level) && response.headers?.has("Kvorum-Session")) {
@@ -307,7 +309,7 @@ export async function request({ method, keyspace, key, node, level, value }, par
   }
   const [tone, outcome, content] = outcomeOf(method, response);
   item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
-    html("div", content), ...receiptOf(response, method !== "GET", "keep_ttl" in approved));
+    html("div", content), ...receiptOf(response, method !== "GET", "keep_ttl" in query));
   inspect();
   return response;
 }

@@ -5,8 +5,11 @@ import { shortName } from "./bytes.js";
 import { plural } from "./dom.js";
 import { loadReplicas } from "./replicas.js";
 
-// The further query parameters of a request, or why it is not sent.
-/** @typedef {Record<string, string> | "cancelled" | "no such key"} Approval */
+// The further query parameters and headers of a request, or why it is not sent.
+/**
+ * @typedef {{query?: Record<string, string>, headers?: Record<string, string>} |
+ *   "cancelled" | "no such key"} Approval
+ */
 
 /** @type {Record<string, string>} */
 const TYPE_NAMES = { zset: "sorted set" };
@@ -14,13 +17,23 @@ const TYPE_NAMES = { zset: "sorted set" };
 /** @type {(target: Target) => string} */
 const nameOf = ({ keyspace, key }) => `the key ${shortName(key)} in ${keyspace}`;
 
+// For an ordered keyspace: the header that makes a write fail if the key changes first. A minority
+// of the replicas may still have a deleted key.
+/** @type {(replicas: Replica[]) => Record<string, string>} */
+function conditionOf(replicas) {
+  const absent = replicas.filter(({ versions }) => versions?.length === 0);
+  const versions = replicas.flatMap((one) => one.versions ?? []).map((one) => BigInt(one.version));
+  return 2 * absent.length > replicas.length ? { "If-None-Match": "*" }
+    : { "If-Match": `"${versions.reduce((a, b) => (a > b ? a : b))}"` };
+}
+
 // Reads the key anew, because the page may show an earlier state or another key. `doubt` says why
 // there may be other records. The key's state counts as known if a majority has answered.
 /**
  * @param {?Cluster} cluster
  * @param {Target} target
- * @returns {Promise<{records: KeyRecord[], doubt: string, lacksQuorum: boolean,
- *   isKnown: boolean}>}
+ * @returns {Promise<{replicas?: Replica[], records: KeyRecord[], doubt: string,
+ *   lacksQuorum: boolean, isKnown: boolean}>}
  */
 async function liveRecords(cluster, target) {
   try {
@@ -31,7 +44,7 @@ async function liveRecords(cluster, target) {
       records: replicas.flatMap(({ versions }) => versions ?? []).filter(({ deleted }) => !deleted),
       doubt: silent.length === 0 ? ""
         : `node${silent.length > 1 ? "s" : ""} ${silent.join(", ")} did not answer`,
-      lacksQuorum, isKnown: !lacksQuorum,
+      replicas, lacksQuorum, isKnown: !lacksQuorum,
     };
   } catch (error) {
     return { records: [], doubt: describeError(error), lacksQuorum: false, isKnown: false };
@@ -50,7 +63,7 @@ function lossOfCollection(records) {
 
 /** @type {(cluster: ?Cluster, target: Target, value: string) => Promise<Approval>} */
 export async function approveWrite(cluster, target, value) {
-  const { records, doubt, lacksQuorum, isKnown } = await liveRecords(cluster, target);
+  const { replicas, records, doubt, lacksQuorum, isKnown } = await liveRecords(cluster, target);
   // keep_ttl reads a quorum first, which a write to a key without a TTL should not depend on.
   const keepsTtl = records.some((record) => record.deadline_ms) || (doubt && !lacksQuorum);
   const risks = [lossOfCollection(records), value === "" && "The field Value is empty.",
@@ -60,7 +73,12 @@ export async function approveWrite(cluster, target, value) {
   if (risks.length > 0 && !confirm([question, ...risks].join("\n\n"))) {
     return "cancelled";
   }
-  return keepsTtl ? { keep_ttl: "true" } : {};
+  const isOrdered =
+    cluster?.keyspaces.some(({ name, core }) => name === target.keyspace && core === "ordered");
+  return {
+    query: keepsTtl ? { keep_ttl: "true" } : {},
+    headers: isOrdered && isKnown ? conditionOf(replicas) : {},
+  };
 }
 
 /** @type {(cluster: ?Cluster, target: Target) => Promise<Approval>} */

@@ -15,6 +15,7 @@ const STORAGE = {
 const CAUSES = {
   NOQUORUM: "The node reached fewer replicas than this request needs",
   NOLEADER: "The node reached no leader that a majority supports",
+  PRECONDITION: "The key changed after the console had checked it",
   TIMEOUT: "The node did not get the answers that this level needs in time",
 };
 

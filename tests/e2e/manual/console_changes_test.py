@@ -7,6 +7,7 @@ from console_harness import ConsoleTest
 from harness import wait_for
 
 from selenium.webdriver import ActionChains
+from selenium.webdriver.support.expected_conditions import alert_is_present
 
 MEANING = "#receipts li:first-child .meaning"
 FAR_FUTURE = 1 << 42
@@ -68,6 +69,19 @@ class Changes(ConsoleTest):
         self.find("#key-form [name=key]").send_keys("2")
         self.assertEqual(self.texts("#replicas, #agreement"), ["", ""])
         self.request("#delete", "no such key")
+
+    def test_a_write_fails_if_the_key_changes_after_its_check(self):
+        self.open()
+        self.fill(key="k")  # the empty value makes the console ask
+        for change in (("HSET", "k", "a", 1), ("PEXPIREAT", "k", FAR_FUTURE)):
+            self.click("#write")
+            question = wait_for(lambda: alert_is_present()(self.driver), "a question")
+            self.assertEqual(self.cluster.ask(1, *change), 1)
+            question.accept()
+            self.expect(MEANING, "^The key changed .* nothing was written")
+        self.assertEqual(self.cluster.ask(1, "HGET", "k", "a"), "1")
+        self.answer("#write", "It holds a hash", True)
+        self.assertEqual(self.cluster.ask(1, "PEXPIRETIME", "k"), FAR_FUTURE)
 
     def test_the_empty_key_is_read_written_and_deleted(self):
         self.cluster.ask(1, "SET", "", "nameless")
