@@ -77,6 +77,9 @@ Admission::Verdict Admission::decide(const Candidate& candidate) {
   Subject subject{.keyspace = deps_.cluster.keyspaces.of(session)};
   if (stage == Stage::kArrival) {
     CHECK(candidate.call != nullptr, "an arriving command has no arguments");
+    if (auto gate = pause.ask_hold(session, *candidate.call)) {
+      return wait_verdict(std::move(gate));
+    }
     const auto innermost = candidate.call->innermost();
     subject.row = effective_row(session, innermost);
     subject.inner = innermost.args;
@@ -134,6 +137,11 @@ Admission::Verdict Admission::ask(WriteLimit limit, const Candidate& candidate,
     case WriteLimit::kMaxmemory:
       if (keyspace != nullptr && !keyspace->leaderless()) {
         return ask_maxmemory(candidate, subject);
+      }
+      break;
+    case WriteLimit::kOversized:
+      if (writes) {
+        return verdict_from(deps_.eviction.limit.check_size(*keyspace, *command));
       }
       break;
     case WriteLimit::kOnceRoom:

@@ -99,7 +99,7 @@ class Admission {
                                         const Pending* pending) const {
     switch (limit) {
       case WriteLimit::kPause:
-        return pause.is_on();
+        return pause.may_hold();
       case WriteLimit::kBusyScript:
         return busy.is_on();
       case WriteLimit::kKeyEviction:
@@ -111,6 +111,8 @@ class Admission {
         return deps_.leaderless.coordinator.throttles();
       case WriteLimit::kMaxmemory:
         return deps_.eviction.limit.is_reached();
+      case WriteLimit::kOversized:
+        return command != nullptr && deps_.eviction.limit.may_be_oversized(*command);
       case WriteLimit::kOnceRoom:
         return command != nullptr && OnceRoom::applies_to(command->op);
       case WriteLimit::kDisk:

@@ -88,6 +88,8 @@ class AdmissionTest : public DispatchFixture, private AdmissionObserver {
         FAIL() << "this fixture has no disk";
       case kMaxmemory:
         return eviction.limit.configure(1, {});
+      case kOversized:
+        FAIL() << "it depends on the write: see node/tests/limits/eviction_test.cc";
       case kOnceRoom:
         return store_once_replies();
       case kDisk:

@@ -9,16 +9,17 @@
 namespace kvorum::node {
 
 enum class WriteLimit : std::uint8_t {
-  kPause,        // CLIENT PAUSE, which can hold other commands too
+  kPause,        // CLIENT PAUSE or a split, which can hold other commands too
   kBusyScript,   // refuses other commands too
   kKeyEviction,  // a replica is at its limit for keys, and evicts some
   kOutboxes,     // too many bytes wait for the leaders
   kJournal,      // too many leaderless writes wait for the disk
   kMaxmemory,
-  kOnceRoom,  // the stored KV.ONCE replies leave no room for a new client or a long reply
-  kDisk,      // full or stalled
-  kKeyLimit,  // a replica is at its limit for keys, and cannot evict
-  kPermits,   // a large write needs memory on all nearby replicas
+  kOversized,  // a value would evict all other keys
+  kOnceRoom,   // the stored KV.ONCE replies leave no room for a new client or a long reply
+  kDisk,       // full or stalled
+  kKeyLimit,   // a replica is at its limit for keys, and cannot evict
+  kPermits,    // a large write needs memory on all nearby replicas
 };
 
 enum class AdmissionStage : std::uint8_t {
@@ -42,7 +43,7 @@ using enum WriteLimit;
 inline constexpr std::array kArrival{kPause, kBusyScript, kKeyEviction, kJournal, kMaxmemory};
 inline constexpr std::array kOffer{kDisk};
 inline constexpr std::array kHost{kOutboxes, kMaxmemory};
-inline constexpr std::array kReplica{kOnceRoom, kDisk, kKeyLimit};
+inline constexpr std::array kReplica{kOversized, kOnceRoom, kDisk, kKeyLimit};
 inline constexpr std::array kQueue{kPermits};
 
 }  // namespace admission_table

@@ -11,9 +11,6 @@
 namespace kvorum::node {
 namespace {
 
-// Eviction starts below the limit, so that writes rarely have to wait for it.
-constexpr std::uint64_t kEvictFromPercent = 98;
-constexpr std::uint64_t kEvictToPercent = 97;
 constexpr std::size_t kMaxVictims = 1024;
 constexpr std::size_t kSliceVictims = 128;  // chosen in one event-loop iteration
 // In the outbox; no connection has this id.
@@ -74,6 +71,11 @@ bool Evictor::is_pending(Batch& batch, std::span<Partition* const> from) const {
 
 void Evictor::propose_slice(const MemoryPool& pool, std::span<Partition* const> from,
                             Batch& batch) const {
+  if (!pool.is_reached() &&
+      std::ranges::any_of(from, [this](const Partition* one) { return is_held_(one->id()); })) {
+    batch.victims = 0;
+    return;
+  }
   auto wanted = std::min(batch.victims, kSliceVictims);
   batch.victims -= wanted;
   for (const auto& [worth, partition, row, weight] :

@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "base/mutant.h"
+#include "kv/commands/opcodes.h"
 #include "model/cluster/meta.h"
 #include "model/keyspaces/partitions.h"
 #include "model/transaction.h"
@@ -33,6 +34,27 @@ ByteView remedy_for(const MemoryPool& pool) {
 
 bool may_write_in_script(const CommandSpec& spec) {
   return spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
+}
+
+// What the command's arguments put into one key. Zero if only running it would show that.
+std::uint64_t bytes_for_one_key(const Command& command) {
+  using enum cmd::Growth;
+  if (!is_write(command.op) || is_once(command.op) || is_transaction(command.op)) {
+    return 0;
+  }
+  const auto& spec = cmd::spec_of(command);
+  const auto growth = spec.behavior.growth;
+  if (!spec.has(cmd::kDenyOom) || spec.group == cmd::Group::kScript ||
+      (growth != kArguments && growth != kPairs && growth != kPadded && growth != kRestore)) {
+    return 0;
+  }
+  // The other commands can have arguments for several keys, or a value to compare with.
+  const bool stores_all = spec.behavior.reach == cmd::Reach::kPerArgument && growth != kPairs;
+  std::uint64_t bytes = 0;
+  for (const auto argument : command.args) {
+    bytes = stores_all ? bytes + argument.size() : std::max<std::uint64_t>(bytes, argument.size());
+  }
+  return kv::Table::kKeyOverhead + bytes;
 }
 
 bool has_writes_in_progress(const Session& session) {
@@ -73,19 +95,25 @@ void MemoryLimit::configure(std::uint64_t shared_bytes, const EvictionPolicy& sh
   }
   shared_->set_bytes(shared_bytes);
   shared_->set_policy(shared_policy);
+  by_first_partition_ = {{kSharedPool, shared_}};
   for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
     if (!keyspace.maxmemory) {
       continue;
     }
-    auto& pool = pools_[keyspace.first_partition];
+    auto& pool = pools_[keyspace.original_partition()];
     if (pool == nullptr) {
-      pool = std::make_shared<MemoryPool>(deps_, keyspace.first_partition,
+      pool = std::make_shared<MemoryPool>(deps_, keyspace.original_partition(),
                                           shared_->pending().sibling());
     }
     pool->set_bytes(KVORUM_MUTANT(kIgnoreKeyspaceLimit) ? 0 : *keyspace.maxmemory);
     pool->set_policy(keyspace.eviction);
+    by_first_partition_[keyspace.first_partition] = pool;
   }
   is_on_ = std::ranges::any_of(pools_, [](const auto& item) { return item.second->bytes() != 0; });
+  oversized_bytes_ = UINT64_MAX;
+  for (const auto& [id, pool] : pools_) {
+    oversized_bytes_ = std::min(oversized_bytes_, pool->oversized_bytes());
+  }
   // This also empties the pools that are no longer used, and resumes their writes.
   measured_revision_.reset();
   drain();
@@ -98,7 +126,7 @@ const std::shared_ptr<MemoryPool>& MemoryLimit::find(PartitionId id) const {
   if (pools_.size() == 1) {
     return shared_;
   }
-  const auto& pool = std::prev(pools_.upper_bound(id))->second;
+  const auto& pool = std::prev(by_first_partition_.upper_bound(id))->second;
   return pool->by_partition().contains(id) ? pool : shared_;
 }
 
@@ -124,7 +152,7 @@ void MemoryLimit::measure_all() {
     }
   };
   for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
-    if (const auto own = pools_.find(keyspace.first_partition);
+    if (const auto own = pools_.find(keyspace.original_partition());
         keyspace.maxmemory && own != pools_.end()) {
       add(keyspace, *own->second);
     }
@@ -221,6 +249,22 @@ Error MemoryLimit::refusal(KeyspaceId id) const {
               pool.bytes(), pool.policy().name, remedy_for(pool),
               is_own ? fmt::format("KV.KEYSPACE ALTER {} maxmemory=SIZE", keyspace->name)
                      : "CONFIG SET maxmemory SIZE")};
+}
+
+Result<void> MemoryLimit::check_size(const Keyspace& keyspace, const Command& write) const {
+  const auto& pool = pool_of(keyspace.first_partition);
+  const auto is_oversized = [&pool](const Command& one) {
+    return bytes_for_one_key(one) >= pool.oversized_bytes();
+  };
+  if (keyspace.leaderless() || !kv::any_command(write, is_oversized)) {
+    return {};
+  }
+  const Error error{
+      ErrorCode::kOom,
+      fmt::format("{} The value is too large for keyspace '{}': it would evict the other keys to "
+                  "meet the limit of {} bytes ({})",
+                  default_text(ErrorCode::kOom), keyspace.name, pool.bytes(), pool.policy().name)};
+  return std::unexpected(is_transaction(write.op) ? discarded_because_of(error) : error);
 }
 
 std::optional<Error> MemoryLimit::refusal_at(PartitionId id, std::uint64_t partition_bytes,

@@ -68,6 +68,12 @@ class MemoryLimit {
   // The same for a forwarded command: false if it has to wait.
   Result<bool> admit(const Session& lane, const Command& command, Instant arrived,
                      const Claim& claim);
+  // If this is false, check_size() accepts the write.
+  bool may_be_oversized(const Command& write) const {
+    return oversized_bytes_ != UINT64_MAX && request_bytes(write) >= oversized_bytes_;
+  }
+  // Refuses a write whose arguments for one key reach MemoryPool::oversized_bytes().
+  Result<void> check_size(const Keyspace& keyspace, const Command& write) const;
   // The error if MemoryPool::is_exhausted_at().
   std::optional<Error> refusal_at(PartitionId id, std::uint64_t partition_bytes,
                                   unsigned percent) const;
@@ -91,7 +97,9 @@ class MemoryLimit {
   SizeConfirmation::Deps deps_;
   const Metadata& metadata_;
   std::shared_ptr<MemoryPool> shared_;
-  Pools pools_;  // includes the shared one
+  Pools pools_;               // includes the shared one
+  Pools by_first_partition_;  // the same pools; a split changes this key, and not their ids
+  std::uint64_t oversized_bytes_ = UINT64_MAX;  // the lowest of all pools
   bool is_on_ = false;
   bool is_reached_ = false;
   bool is_exhausted_ = false;

@@ -19,9 +19,13 @@
 
 namespace kvorum::node {
 
-// The first partition of a keyspace with its own limit, which no later keyspace can have.
+// The original partition of a keyspace with its own limit, which no later keyspace can have.
 using PoolId = PartitionId;
 inline constexpr PoolId kSharedPool{};
+
+// Eviction starts below the limit, so that writes rarely have to wait for it.
+inline constexpr std::uint64_t kEvictFromPercent = 98;
+inline constexpr std::uint64_t kEvictToPercent = 97;
 
 // Feeds cannot be evicted, so those of a keyspace may use only a quarter of its limit.
 inline constexpr std::uint64_t kMaxmemoryPerFeedByte = 4;
@@ -88,6 +92,12 @@ class MemoryPool {
   }
   // A limit in which no key fits is reached even without data. Applications test OOM that way.
   bool has_room_for_keys() const { return bytes_ >= kv::Table::kKeyOverhead; }
+  // A key of this size would make the pool evict all that it can.
+  std::uint64_t oversized_bytes() const {
+    return has_room_for_keys() && policy_.order != EvictionPolicy::Order::kNone
+               ? percent(kEvictToPercent)
+               : UINT64_MAX;
+  }
   // The limit, or the mark with so many percent of the reserve.
   std::uint64_t full_at(unsigned percent = 0) const {
     if (!has_room_for_keys()) {

@@ -96,6 +96,27 @@ TEST_F(EvictionTest, VolatilePoliciesSpareKeysWithoutATtl) {
   }
 }
 
+TEST_F(EvictionTest, AValueThatCanNeverFitIsRefusedAndEvictsNothing) {
+  const std::string half(kKeysThatFit * kKeyBytes / 2, 'v');
+  const auto whole = half + half;
+  TestClient client(cluster, follower, "main");
+  for (const auto* policy : {"allkeys-lru", "volatile-lru"}) {
+    limit(policy);
+    fill('k', 10, " EX 1000");
+    for (const auto& line :
+         {"SET big " + whole, "MSET a 1 big " + whole, fmt::format("RPUSH big {0} {0}", half)}) {
+      EXPECT_THAT(client.ask(line), testing::AllOf(StartsWith("-OOM"), HasSubstr("too large")));
+    }
+    EXPECT_THAT(client.packet({"MULTI", "SET a 1", "SET big " + whole, "EXEC"}).back(),
+                StartsWith("-EXECABORT"));
+    EXPECT_EQ(client.ask("SET big " + half), "OK");
+    EXPECT_EQ(client.ask("DEL a big"), "1");
+    EXPECT_EQ(present('k', 10), 10) << policy;
+  }
+  limit("noeviction");
+  EXPECT_EQ(client.ask("SET big " + whole), "OK");
+}
+
 TEST_F(EvictionTest, NoevictionRefusesOnlyWhatAddsData) {
   limit("noeviction");
   fill('k', kKeysThatFit);

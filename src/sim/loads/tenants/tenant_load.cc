@@ -249,6 +249,8 @@ void TenantLoad::check_reply(const Tenant& tenant, const wire::Reply& reply) {
   } else if (text.find(fmt::format("'{}' is at its own limit", tenant.name)) != ByteView::npos) {
     ++counts_["refused at an own limit"];
     require(tenant.name != kQueueTenant, kOomHasCause);
+  } else if (text.contains("is too large for keyspace")) {
+    require(tenant.name == kCacheTenant, kOomHasCause);
   } else {
     require(tenant.name == kCacheTenant && options_.eviction > 0, kOomHasCause);
   }
