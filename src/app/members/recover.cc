@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <thread>
 
 #include "app/common/address_flags.h"
@@ -177,15 +178,23 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
   });
 }
 
-// Returns the member list that the survivors have stored.
-Result<MemberList> await_leaders(Admin& admin, Formation id, const node::ReplicaChoice& choice) {
+// The member list that the survivors have stored, or nothing if the recovery must run again.
+using RunResult = Result<std::optional<MemberList>>;
+
+RunResult await_leaders(Admin& admin, Formation id, const node::ReplicaChoice& choice,
+                        const Surveys& planned) {
   const auto deadline = std::chrono::steady_clock::now() + kElectionTimeout;
   for (; std::chrono::steady_clock::now() < deadline;
        std::this_thread::sleep_for(kSurveyInterval)) {
     const auto surveys = run_step(admin, {"SURVEY"});
     const auto knows = [id](const node::Survey& one) { return one.table.members.recovery == id; };
-    if (surveys && is_serving(*surveys) && std::ranges::all_of(*surveys, knows) &&
-        choice.is_enforced(*surveys)) {
+    if (!surveys || !std::ranges::all_of(*surveys, knows)) {
+      continue;
+    }
+    if (node::needs_another_run(planned, *surveys)) {
+      return std::nullopt;
+    }
+    if (is_serving(*surveys) && choice.is_enforced(*surveys)) {
       return node::newest_table(*surveys).members;
     }
   }
@@ -239,7 +248,7 @@ Result<Surveys> apply_choice(Admin& admin, const std::string& id,
 }
 
 // Runs the steps that change the nodes, unless they would lose more than `shown` did.
-Result<MemberList> run_recovery(Admin& admin, const Surveys& shown, bool salvage) {
+RunResult run_recovery(Admin& admin, const Surveys& shown, bool salvage) {
   const auto agreed = node::ReplicaChoice::of(shown, salvage);
   const auto emptied = node::RecoveryPlan::of(agreed.without_discarded(shown)).emptied;
   const Formation formation(draw() | 1);
@@ -265,11 +274,11 @@ Result<MemberList> run_recovery(Admin& admin, const Surveys& shown, bool salvage
         std::this_thread::sleep_for(kLeaseTimeout);
         return run_step(admin, {"COMMIT", id, plan.encode()});
       })
-      .and_then([&](const Surveys&) { return await_leaders(admin, formation, choice); });
+      .and_then(
+          [&](const Surveys& planned) { return await_leaders(admin, formation, choice, planned); });
 }
 
-// Returns the new member list.
-Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
+RunResult recover_once(Admin& admin, const RecoverFlags& flags) {
   const auto shown = admin.members().and_then([&](const MemberTable&) {
     std::this_thread::sleep_for(kLinkTimeout);  // a survivor may have just been started
     return survey_for_recovery(admin);
@@ -296,8 +305,24 @@ Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
     return fail(ErrorCode::kGeneric, "the recovery is incomplete: {}. Run it again",
                 done.error().detail);
   }
-  fmt::print("The cluster serves requests again, with {}.\n", node::name_nodes(plan.survivors));
+  if (*done) {
+    fmt::print("The cluster serves requests again, with {}.\n", node::name_nodes(plan.survivors));
+  }
   return *done;
+}
+
+// Returns the new member list. The first run cancels all running splits, so two are enough.
+Result<MemberList> recover(Admin& admin, const RecoverFlags& flags) {
+  auto done = recover_once(admin, flags);
+  if (done && !*done) {
+    fmt::print("\nThe surviving log has completed a split. Recovering its new partitions.\n\n");
+    done = recover_once(admin, flags);
+    if (!done || !*done) {
+      return fail(ErrorCode::kGeneric, "the new partitions of the split are not recovered yet: {}",
+                  done ? "run this command again" : done.error().detail);
+    }
+  }
+  return done.transform([](const auto& list) { return list.value_or(MemberList()); });
 }
 
 // The nodes that still have their data are the survivors.

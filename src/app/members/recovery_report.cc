@@ -246,6 +246,11 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
           fmt::format("Keyspace '{}' has a policy with the level {}, which needs more nodes.\n",
                       keyspace.name, to_string(*level));
     }
+    if (keyspace.split && keyspace.split->is_running()) {
+      notes += fmt::format(
+          "The split of keyspace '{}' is cancelled, unless a surviving log has its switch.\n",
+          keyspace.name);
+    }
     if (!keyspace.leaderless()) {
       losses += placed_losses(keyspace, plan);
       continue;

@@ -54,6 +54,24 @@ inline PartitionRange children_of(const Keyspace& keyspace, PartitionId parent) 
   return {PartitionId(keyspace.split->first_child.value() + offset), count};
 }
 
+// The current partitions with the keys of one that the keyspace has, or had before a split.
+inline PartitionRange descendants_of(const Keyspace& keyspace, PartitionId id) {
+  for (const auto& layout : keyspace.former_layouts) {
+    if (layout.has(id)) {
+      const auto count = keyspace.partitions / layout.partitions;
+      return {partitions_of(keyspace)[(id.value() - layout.first.value()) * count], count};
+    }
+  }
+  return {id, 1};
+}
+
+// The partition of that layout which had the keys of a current one.
+inline PartitionId ancestor_of(const Keyspace& keyspace, PartitionId id,
+                               const FormerLayout& layout) {
+  const auto ordinal = keyspace.ordinal(id) / (keyspace.partitions / layout.partitions);
+  return PartitionId(layout.first.value() + static_cast<PartitionId::rep>(ordinal));
+}
+
 // kSlotCount for the id after the keyspace's last partition.
 inline std::uint32_t first_slot(const Keyspace& keyspace, PartitionId id) {
   const std::uint64_t ordinal = id.value() - keyspace.first_partition.value();

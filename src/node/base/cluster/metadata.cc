@@ -32,6 +32,18 @@ raft::Config first_configuration(const std::vector<NodeId>& founders, const Keys
   return config;
 }
 
+bool lacks_switch(const KeyspaceTable& table, const KeyspaceTable& newer) {
+  return std::ranges::any_of(newer.keyspaces, [&table](const Keyspace& one) {
+    return table.is_reserved(one.first_partition);
+  });
+}
+
+void Metadata::offer(KeyspaceTable table) {
+  if (lacks_switch(keyspaces_, table)) {
+    offered_ = std::move(table);
+  }
+}
+
 void Metadata::begin(KeyspaceTable keyspaces, const std::vector<NodeId>& founders) {
   keyspaces_ = std::move(keyspaces);
   voters_ = keyspaces_.members.version != 0 ? keyspaces_.members.voters()
@@ -42,10 +54,20 @@ bool Metadata::refresh(const kv::Machine& rows, const std::vector<NodeId>& found
   seen_ = rows.applied();
   KeyspaceTable table;
   read_row(rows, kKeyspacesRowKey, decode_keyspaces, table);
+  if (auto offered = std::exchange(offered_, {}); offered && offered->version > table.version) {
+    table = std::move(*offered);
+  }
+  switched_.clear();
   const bool changed =
       std::exchange(invalid_, false) ? table.version != 0 : table.version > keyspaces_.version;
   if (changed) {
-    keyspaces_ = std::move(table);
+    const auto before = std::exchange(keyspaces_, std::move(table));
+    for (const auto& keyspace : keyspaces_.keyspaces) {
+      if (const auto* old = before.find(keyspace.id);
+          old != nullptr && keyspace.had(old->first_partition)) {
+        switched_.push_back(&keyspace);
+      }
+    }
   }
   const auto& list = keyspaces_.members;
   if (list.version == 0) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "base/ids.h"
@@ -34,6 +35,9 @@ auto placed_in(auto& table) {
   return placed;
 }
 
+// Whether `newer` has the switch of a split that is still running in `table`.
+bool lacks_switch(const KeyspaceTable& table, const KeyspaceTable& newer);
+
 class Metadata {
  public:
   // Before group 0 says otherwise.
@@ -41,6 +45,12 @@ class Metadata {
   // Reads the rows; what is not there stays as it is known. True: the keyspaces have changed.
   bool refresh(const kv::Machine& rows, const std::vector<NodeId>& founders);
   Index seen() const { return seen_; }  // the applied index of that
+  // The keyspaces whose splits have switched in the last refresh().
+  const std::vector<const Keyspace*>& switched() const { return switched_; }
+  // With a table that another node has applied. If it has a switch that this node lacks, the next
+  // refresh() adopts it, ahead of group 0.
+  void offer(KeyspaceTable table);
+  bool has_offer() const { return offered_.has_value(); }
   // The copy may come from damaged data: the next refresh() replaces it, whatever its version.
   void invalidate() {
     seen_ = Index();
@@ -92,6 +102,8 @@ class Metadata {
   bool invalid_ = false;
   bool has_stored_flushes_ = true;
   KeyspaceTable keyspaces_;
+  std::optional<KeyspaceTable> offered_;
+  std::vector<const Keyspace*> switched_;
   std::vector<NodeId> voters_;
   std::map<NodeId, Incarnation> registered_;
   std::map<NodeId, Incarnation> asked_;  // for the vote of a node that lost its disk

@@ -21,6 +21,7 @@ struct MembersMessage {
     kDiskMark,   // rollback_guard.h; not answered
     kChoose,     // another step of a recovery
     kCondition,  // answered with a NodeCondition
+    kTable,      // the sender's keyspace table, in a recovery; not answered
   };
 
   Type type = Type::kReport;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/mutant.h"
 #include "base/parse.h"
 #include "model/error_markers.h"
 #include "node/base/cluster/forming.h"
@@ -29,6 +30,14 @@ bool has_valid_partitions(const RecoveryPlan& plan, const Metadata& metadata) {
          std::ranges::all_of(plan.holders, can_be_placed) && std::ranges::is_sorted(plan.emptied);
 }
 
+// A survivor that lacks a switch which another one has, or 0.
+NodeId find_unswitched(const std::vector<Survey>& surveys) {
+  const auto newest = newest_table(surveys);
+  const auto found = std::ranges::find_if(
+      surveys, [&newest](const Survey& one) { return lacks_switch(one.table, newest); });
+  return found == surveys.end() || KVORUM_MUTANT(kSurveyBeforeSwitch) ? NodeId() : found->node;
+}
+
 }  // namespace
 
 // Replies with the Survey of each node.
@@ -38,7 +47,9 @@ class Recovery::StepRequest final : public PeerRequest {
       : PeerRequest(recovery.deps_.cluster.queries),
         recovery_(recovery),
         query_(message.to_query(recovery.deps_.runtime.self(), NodeId())),
-        nodes_(std::move(nodes)) {}
+        nodes_(std::move(nodes)),
+        is_survey_(message.type == MembersMessage::Type::kSurvey ||
+                   message.type == MembersMessage::Type::kPrepare) {}
 
   Result<void> start(Session& session, const Command&) override {
     const auto& membership = recovery_.deps_.cluster.membership;
@@ -63,11 +74,18 @@ class Recovery::StepRequest final : public PeerRequest {
   void reply(Session& session) override {
     const auto asked = queries_.take(session.id);
     auto& reply = recovery_.deps_.cluster.changes.sessions.reply(session);
+    std::vector<Survey> surveys;
     for (const auto& [query, answer] : asked) {
       if (!answer || answer->refused) {
         return refuse(
             reply, fmt::format("node {}: {}", query.to.value(), answer ? answer->reply : "silent"));
       }
+      if (auto survey = is_survey_ ? Survey::decode(answer->reply) : std::nullopt) {
+        surveys.push_back(std::move(*survey));
+      }
+    }
+    if (const auto node = surveys.empty() ? NodeId() : find_unswitched(surveys)) {
+      return refuse(reply, fmt::format("node {} is finishing a split; try again", node.value()));
     }
     reply.array(asked.size());
     for (const auto& one : asked) {
@@ -79,6 +97,7 @@ class Recovery::StepRequest final : public PeerRequest {
   Recovery& recovery_;
   Query query_;
   std::vector<NodeId> nodes_;  // empty: all that can be reached
+  bool is_survey_;
 };
 
 Result<RequestPtr> Recovery::make_request(Args args) {
@@ -108,6 +127,11 @@ Result<RequestPtr> Recovery::make_request(Args args) {
 
 void Recovery::on_query(const Query& query) {
   const auto message = MembersMessage::of(query).value_or(MembersMessage());
+  if (message.type == MembersMessage::Type::kTable) {
+    deps_.cluster.metadata.offer(decode_keyspaces(message.body).value_or(KeyspaceTable()));
+    return;
+  }
+  share_table();
   const bool is_loading =
       deps_.partitions.any([](const Partition& one) { return one.loader() != nullptr; });
   if (is_loading && message.type == MembersMessage::Type::kSurvey) {
@@ -126,6 +150,19 @@ void Recovery::on_query(const Query& query) {
   }
   waiting_.push_back(query);
   ticket_.reset();
+}
+
+void Recovery::share_table() const {
+  const auto& table = deps_.cluster.metadata.keyspaces();
+  const auto was_split = [](const Keyspace& one) { return !one.former_layouts.empty(); };
+  if (std::ranges::none_of(table.keyspaces, was_split) || KVORUM_MUTANT(kSurveyBeforeSwitch)) {
+    return;
+  }
+  const auto body = kvorum::encode(table);
+  const MembersMessage message{MembersMessage::Type::kTable, {}, body};
+  for (const auto node : deps_.cluster.membership.connected_nodes()) {
+    deps_.cluster.queries.tell(message.to_query(deps_.runtime.self(), node));
+  }
 }
 
 void Recovery::persisted(std::uint64_t ticket) {

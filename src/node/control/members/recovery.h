@@ -11,6 +11,9 @@
 //            ordinary reconfiguration then gives the other survivors their votes back.
 //
 // An interrupted recovery is repeated from its beginning.
+//
+// A node opens the children of a split only when it knows of the switch. So the survivors send each
+// other their tables, and SURVEY and PREPARE fail until all have the same switches.
 #pragma once
 
 #include <optional>
@@ -53,6 +56,7 @@ class Recovery {
   class StepRequest;
 
   bool is_partial(const Partition& partition) const;
+  void share_table() const;
   Survey survey() const;
   Result<void> prepare(const MembersMessage& message);
   Result<void> check_prepared(const MembersMessage& message) const;

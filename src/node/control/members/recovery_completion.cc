@@ -133,7 +133,9 @@ void RecoveryCompletion::take_over(Partition& partition, const RecoveryPlan& pla
 // No survivor has an entry of such a group, so any of them can be its heir.
 void RecoveryCompletion::take_over_new_groups(const RecoveryPlan& plan) const {
   for (const auto& [id, partition] : deps_.partitions) {
-    if (id < plan.first_unopened || partition->raft().last_index()) {
+    const auto* const keyspace = deps_.cluster.metadata.keyspace_of(id);
+    const bool is_child = keyspace != nullptr && !keyspace->former_layouts.empty();
+    if (id < plan.first_unopened || is_child || partition->raft().last_index()) {
       continue;
     }
     const auto& config = partition->raft().config();
@@ -170,6 +172,9 @@ void RecoveryCompletion::propose_members(const Pending& pending) const {
   table.members.recovery = pending.id;
   for (auto& keyspace : table.keyspaces) {
     recover_placement(keyspace, pending.plan);
+    if (keyspace.split && keyspace.split->is_running()) {
+      keyspace.split->cancel("the cluster was recovered from a lost majority");
+    }
   }
   const auto id = fmt::format("{:016x}", pending.id.value());
   deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());

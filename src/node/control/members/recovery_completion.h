@@ -5,6 +5,9 @@
 // coordinator first applies them all, then takes over the new groups, and last stores a member list
 // that has only the survivors. That is a compare-and-set on the keyspace table, so it cannot miss a
 // keyspace. The plan is stored with the takeover, so a node that restarts goes on with it.
+//
+// The same update cancels every running split. If those entries have switched one, its children
+// are left to another recovery (needs_another_run()), whose survey shows who has them.
 #pragma once
 
 #include <optional>

@@ -109,6 +109,13 @@ const Survey& newest_list_holder(const std::vector<Survey>& surveys) {
                                    [](const Survey& one) { return one.table.members.version; });
 }
 
+// A child that the plan does not know stands for its parent, on whose nodes it is stored.
+PartitionId planned_as(const Keyspace& keyspace, PartitionId id, const RecoveryPlan& plan) {
+  return plan.holders.contains(id) || keyspace.former_layouts.empty()
+             ? id
+             : ancestor_of(keyspace, id, keyspace.former_layouts.back());
+}
+
 }  // namespace
 
 bool Survey::knows_placement() const {
@@ -208,6 +215,18 @@ bool has_interrupted_recovery(const std::vector<Survey>& surveys) {
   const auto table = newest_table(surveys);
   return std::ranges::any_of(table.keyspaces, [&surveys](const Keyspace& keyspace) {
     return logged_placement(surveys, keyspace) > keyspace.placement.number + kPlacementGap / 2;
+  });
+}
+
+bool needs_another_run(const std::vector<Survey>& planned, const std::vector<Survey>& now) {
+  const auto before = newest_table(planned);
+  const auto table = newest_table(now);
+  const auto heirs = RecoveryPlan::of(now).heirs;
+  return std::ranges::any_of(table.keyspaces, [&](const Keyspace& keyspace) {
+    const auto* const old = before.find(keyspace.id);
+    const auto heir = heirs.lower_bound(keyspace.first_partition);
+    return old != nullptr && keyspace.had(old->first_partition) && heir != heirs.end() &&
+           keyspace.has(heir->first);
   });
 }
 
@@ -324,11 +343,13 @@ void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan) {
     auto& wanted = placement.replicas[keyspace.ordinal(id)];
     const auto planned = placement.holders(keyspace.ordinal(id));
     auto& earlier = placement.others[keyspace.ordinal(id)];
-    auto holders = earlier = plan.holders.contains(id) ? plan.holders.at(id) : plan.survivors;
+    const auto group = planned_as(keyspace, id, plan);
+    auto holders = earlier = plan.holders.contains(group) ? plan.holders.at(group) : plan.survivors;
     // A group that keeps its majority continues its move, so a receiver that was empty in the
     // survey may be a voter by now. It has to leave like any other.
     for (const auto node : planned) {
-      if (!plan.heirs.contains(id) && has_node(plan.survivors, node) && !has_node(earlier, node)) {
+      if (!plan.heirs.contains(group) && has_node(plan.survivors, node) &&
+          !has_node(earlier, node)) {
         earlier.insert(std::ranges::upper_bound(earlier, node), node);
       }
     }

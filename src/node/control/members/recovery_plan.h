@@ -49,7 +49,7 @@ struct RecoveryPlan {
   // The survivor with the newest member list, which completes the recovery; 0: the plan is from an
   // older program.
   NodeId coordinator = {};
-  // No survivor has a group with this or a higher number yet.
+  // No survivor has a group with this or a higher number yet, nor reserves it for a split.
   PartitionId first_unopened = {};
   // The rest is set only with a placed keyspace.
   // The next placement's number, above any that the lost nodes may have used.
@@ -75,6 +75,10 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys);
 
 // Whether an heir has taken over a placed partition in a recovery that group 0 has not recorded.
 bool has_interrupted_recovery(const std::vector<Survey>& surveys);
+
+// Whether a split has switched from a survivor's log since the surveys `planned`, and left children
+// without a majority. Only another recovery can take those over.
+bool needs_another_run(const std::vector<Survey>& planned, const std::vector<Survey>& now);
 
 // Each placed partition stays on the survivors that have it, and grows from there.
 void recover_placement(Keyspace& keyspace, const RecoveryPlan& plan);
