@@ -7,6 +7,7 @@
 
 #include "commands/arguments.h"
 #include "kv/base/number.h"
+#include "model/keyspaces/partitions.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -109,10 +110,16 @@ Result<ReplicaWaits::Wait> ReplicaWaits::make_wait(const Session& session,
                                                       kLongestReplicaWait);
   Wait wait{session.id, terms, deps_.runtime.now().mono + limit};
   bool is_synced = deps_.runtime.options().durable;
-  for (const auto& entry : session.writes.sources()) {
-    if (!deps_.cluster.metadata.is_dropped(entry.first.partition)) {
-      wait.sources.insert(wait.sources.end(), entry);
-      is_synced = is_synced && !entry.first.coordinator.node;
+  const auto& metadata = deps_.cluster.metadata;
+  for (const auto& [source, progress] : session.writes.sources()) {
+    // Children continue their parent's indexes, and have higher ids: their own writes come later.
+    if (const auto* const keyspace = metadata.keyspaces().successor_of(source.partition)) {
+      for (const auto child : descendants_of(*keyspace, source.partition)) {
+        wait.sources[{child}] = progress;
+      }
+    } else if (!metadata.is_dropped(source.partition)) {
+      wait.sources[source] = progress;
+      is_synced = is_synced && !source.coordinator.node;
     }
   }
   if (terms.on_disk && !is_synced) {
@@ -211,7 +218,15 @@ bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t 
   if (source.coordinator.node) {
     return deps_.leaderless.core().cover_of(source.partition, source.coordinator) >= position;
   }
-  auto* const partition = deps_.partitions.find(source.partition);
+  const auto* const keyspace = deps_.cluster.metadata.keyspaces().successor_of(source.partition);
+  const auto ids = keyspace != nullptr ? descendants_of(*keyspace, source.partition)
+                                       : PartitionRange(source.partition, 1);
+  return std::all_of(ids.begin(), ids.end(),
+                     [&](PartitionId id) { return has_entries(id, position, on_disk); });
+}
+
+bool ReplicaWaits::has_entries(PartitionId id, std::uint64_t position, bool on_disk) {
+  auto* const partition = deps_.partitions.find(id);
   if (partition == nullptr) {
     return false;
   }

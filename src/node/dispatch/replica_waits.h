@@ -99,6 +99,7 @@ class ReplicaWaits {
   void ask(std::uint64_t id, Wait& wait);
   Bytes answer(const ReplicaWaitMessage& question);
   bool has_writes(const WriteHistory::Source& source, std::uint64_t position, bool on_disk);
+  bool has_entries(PartitionId id, std::uint64_t position, bool on_disk);
 
   Deps deps_;
   std::uint64_t next_id_;  // differs between starts, so that no old answer fits

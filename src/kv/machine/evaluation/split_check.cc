@@ -10,22 +10,26 @@ namespace kvorum::kv {
 void SplitCheck::begin_script(SplitCounter* counter, PartitionId parent, const Command& script) {
   const auto* const layout = counter != nullptr ? counter->planned_layout(parent) : nullptr;
   counter_ = nullptr;
-  if (layout == nullptr) {
+  if (layout == nullptr || is_counted_) {
     return;
   }
   parent_ = parent;
   script_ = &script;
   script_slot_.reset();
-  bool is_refused = false;  // by routing
   each_key(script, [&](ByteView key) {
     script_slot_ = script_slot_.value_or(slot_of(key));
-    is_refused = is_refused || leaves(*layout, slot_of(key));
+    is_counted_ = is_counted_ || leaves(*layout, slot_of(key));
   });
-  counter_ = is_refused ? nullptr : counter;
   if (!command_slot_) {
-    each_key(*command_,
-             [&](ByteView key) { command_slot_ = command_slot_.value_or(slot_of(key)); });
+    const bool may_divide = layout->partition_scope && !layout->atomic_transactions;
+    each_key(*command_, [&](ByteView key) {
+      const auto home = command_slot_.value_or(slot_of(key));
+      command_slot_ = home;
+      is_counted_ = is_counted_ || (!may_divide && layout->partition_of(slot_of(key)) !=
+                                                       layout->partition_of(home));
+    });
   }
+  counter_ = is_counted_ ? nullptr : counter;
 }
 
 bool SplitCheck::leaves(const Keyspace& layout, Slot slot) const {
@@ -53,6 +57,7 @@ void SplitCheck::check(const Command& call) {
   }
   each_key(call, [&](ByteView key) { use(slot_of(key)); });
   if (is_refused) {
+    is_counted_ = true;
     std::exchange(counter_, nullptr)->count(parent_, Crossing::kRefused, *script_);
   }
 }

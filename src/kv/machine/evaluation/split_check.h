@@ -16,6 +16,7 @@ class SplitCheck {
   void begin(const Command& command) {
     command_ = &command;
     command_slot_.reset();
+    is_counted_ = false;
   }
   // Does nothing without a plan. The counter may be null.
   void begin_script(SplitCounter* counter, PartitionId parent, const Command& script);
@@ -32,6 +33,7 @@ class SplitCheck {
 
   const Command* command_ = nullptr;
   std::optional<Slot> command_slot_;  // of its first declared key, or else the first one it uses
+  bool is_counted_ = false;           // here or by routing
   // Of the current script.
   SplitCounter* counter_ = nullptr;  // null: it is counted already, or there is no plan
   PartitionId parent_;

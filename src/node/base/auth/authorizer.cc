@@ -163,10 +163,11 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
   if (!told) {
     return;
   }
-  const bool changes_policy = handler == Handler::kKvPolicy ||
-                              (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER"));
+  const bool has_options = handler == Handler::kKvPolicy ||
+                           (handler == Handler::kKvKeyspace &&
+                            (same_word(args[1], "ALTER") || same_word(args[1], "SPLIT")));
   // With its seed, an audit could be taken over.
-  const std::size_t shown = changes_policy ? 7 : handler == Handler::kKvAudit ? 2 : 3;
+  const std::size_t shown = has_options ? 7 : handler == Handler::kKvAudit ? 2 : 3;
   std::string words;
   for (const auto word : args.first(std::min(args.size(), shown))) {
     // A password rule takes the place of the user name if the client forgot that.

@@ -190,7 +190,7 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
     return table;
   }
   // A flush may have waited while its keyspace was dropped, and another one got the name.
-  if (action_ != Action::kDrop && found->first_partition != keyspace_.first_partition) {
+  if (action_ != Action::kDrop && found->original_partition() != keyspace_.original_partition()) {
     return fail(ErrorCode::kNoKeyspace);
   }
   const auto chosen = *found;

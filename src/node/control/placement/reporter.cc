@@ -71,8 +71,9 @@ void PlacementReporter::on_message(const Query& query, PlacementReport report) {
 PlacementReport PlacementReporter::collect(const std::vector<const Keyspace*>& placed) const {
   PlacementReport own;
   for (const auto* keyspace : placed) {
-    auto& number = keyspace->id == KeyspaceId() ? own.placement
-                                                : own.other_placements[keyspace->first_partition];
+    auto& number = keyspace->id == KeyspaceId()
+                       ? own.placement
+                       : own.other_placements[keyspace->original_partition()];
     number = keyspace->placement.number;
   }
   own.evicted = deps_.evictions.as_leader();

@@ -139,7 +139,7 @@ class AdviseRequest final : public PeerRequest {
     std::vector<RankedAdvice> visible;
     const auto* user = session.login.user;
     for (const auto& keyspace : deps_.cluster.metadata.keyspaces().keyspaces) {
-      const auto rows = all.keyspaces().find(keyspace.first_partition);
+      const auto rows = all.keyspaces().find(keyspace.original_partition());
       if (rows == all.keyspaces().end() || user == nullptr) {
         continue;
       }

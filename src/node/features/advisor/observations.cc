@@ -179,7 +179,7 @@ void Observations::add_uses(PartitionId keyspace, ByteView key, const KeyUses& u
 
 void Observations::forget_dropped(const KeyspaceTable& table) {
   std::erase_if(keyspaces_, [&table](const auto& entry) {
-    return std::ranges::count(table.keyspaces, entry.first, &Keyspace::first_partition) == 0;
+    return std::ranges::count(table.keyspaces, entry.first, &Keyspace::original_partition) == 0;
   });
 }
 

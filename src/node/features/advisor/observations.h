@@ -114,7 +114,7 @@ class Observations {
   static constexpr std::size_t kMaxChildren = 16;  // rows under one parent prefix
 
   using Rows = std::map<Bytes, PrefixCounts, std::less<>>;
-  // By the first partition, whose number a new keyspace never reuses.
+  // By the original partition, whose number a new keyspace never reuses.
   using ByKeyspace = std::map<PartitionId, Rows>;
 
   // What the rows may lack.

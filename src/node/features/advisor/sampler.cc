@@ -64,7 +64,7 @@ void each_key_access(const Command& command, const Visit& visit) {
 }
 
 LocalKeys::Place place_of_sample(const Keyspace& keyspace, PartitionId partition) {
-  return {.keyspace = keyspace.first_partition,
+  return {.keyspace = keyspace.original_partition(),
           .partition = partition,
           .is_leaderless = keyspace.leaderless(),
           .merges = keyspace.conflict == Conflict::kMerge};
@@ -164,7 +164,7 @@ void Sampler::note_uses(const Session& session, const Command& command) {
   const auto* keyspace = deps_.cluster.keyspaces.of(session);
   if (keyspace != nullptr &&
       (keyspace->conflict != Conflict::kMerge || keyspace->local_conditions)) {
-    note_uses_in(keyspace->first_partition, command);
+    note_uses_in(keyspace->original_partition(), command);
   }
 }
 
@@ -217,7 +217,7 @@ void Sampler::sample_write(SampleRate& rate, const Session& session, const Comma
   if (!request.is_forwarded()) {
     match_with_reads(session, command);
   }
-  auto& row = observations_.row(keyspace->first_partition, key);
+  auto& row = observations_.row(keyspace->original_partition(), key);
   row.writes += session.hosted == nullptr ? weight : 0;
   if (stores == 0 || request.is_forwarded()) {
     return;
@@ -242,7 +242,7 @@ void Sampler::match_with_reads(const Session& session, const Command& command) {
   const auto match = [&](ByteView key, bool stores) {
     const auto* keyspace = followed_.may_have(key) ? deps_.cluster.keyspaces.of(session) : nullptr;
     if (keyspace != nullptr) {
-      followed_.on_write(session.id, keyspace->first_partition, key, stores,
+      followed_.on_write(session.id, keyspace->original_partition(), key, stores,
                          deps_.runtime.now().mono);
     }
   };
@@ -332,7 +332,7 @@ void Sampler::collect_conflicts() {
   for (auto loss = fresh; loss != ledger.end(); ++loss) {
     if (const auto* keyspace = deps_.cluster.metadata.keyspace_of(loss->partition);
         keyspace != nullptr && !is_tool_key(loss->key)) {
-      ++observations_.row(keyspace->first_partition, loss->key).conflicts;
+      ++observations_.row(keyspace->original_partition(), loss->key).conflicts;
     }
   }
 }

@@ -167,6 +167,10 @@ void BackupCut::begin_attempt() {
   keyspaces_ = deps_.metadata.keyspaces();
   ids_ = {kMetaPartition};
   for (const auto& keyspace : keyspaces_.keyspaces) {
+    // No marker passes a seal, and group 0 could not switch while it waits for that marker.
+    if (keyspace.split && keyspace.split->holds_commands()) {
+      return fail_attempt(fmt::format("keyspace '{}' is finishing a split", keyspace.name));
+    }
     if (!keyspace.leaderless()) {
       ids_.insert(ids_.end(), partitions_of(keyspace).begin(), partitions_of(keyspace).end());
     }

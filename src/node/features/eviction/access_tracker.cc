@@ -10,6 +10,7 @@
 #include "model/calls.h"
 #include "model/cluster/meta.h"
 #include "model/keys.h"
+#include "model/keyspaces/partitions.h"
 #include "node/base/cluster/report_sender.h"
 
 namespace kvorum::node {
@@ -17,10 +18,6 @@ namespace {
 
 // Of one message. Reads beyond 400,000 a second are not reported.
 constexpr std::size_t kMaxReportedKeys = 4096;
-
-std::uint64_t access_hash(PartitionId partition, ByteView key) {
-  return checksum(key) ^ partition.value() * std::uint64_t{0x9e3779b97f4a7c15};
-}
 
 // What RESTORE says about its key: FREQ counts only under LFU, and IDLETIME only under LRU.
 std::optional<AccessTable::Access> restored_access(const Command& command, bool by_frequency) {
@@ -45,7 +42,21 @@ std::optional<AccessTable::Access> restored_access(const Command& command, bool 
 
 }  // namespace
 
+std::uint64_t AccessTracker::access_hash(PartitionId partition, ByteView key) const {
+  const auto ancestor = ancestors_.find(partition);
+  const auto original = ancestor == ancestors_.end() ? partition : ancestor->second;
+  return checksum(key) ^ original.value() * std::uint64_t{0x9e3779b97f4a7c15};
+}
+
 void AccessTracker::configure() {
+  ancestors_.clear();
+  for (const auto& keyspace : cluster_.metadata.keyspaces().keyspaces) {
+    if (!keyspace.former_layouts.empty()) {
+      for (const auto id : partitions_of(keyspace)) {
+        ancestors_[id] = ancestor_of(keyspace, id, keyspace.former_layouts.front());
+      }
+    }
+  }
   std::erase_if(tracked_,
                 [this](const auto& item) { return !limit_.pools().contains(item.first); });
   for (const auto& [id, pool] : limit_.pools()) {
@@ -115,7 +126,7 @@ void AccessTracker::on_message(const Query& /*query*/, const KeysReadReport& rep
 void AccessTracker::drain() {
   const auto now = runtime_.now().mono;
   for (auto& [id, tracked] : tracked_) {
-    tracked.table.expect(limit_.pool_of(id).total().keys);
+    tracked.table.expect(limit_.pools().at(id)->total().keys);
     if (tracked.unsent.empty() || now < tracked.send_at) {
       continue;
     }

@@ -62,6 +62,7 @@ class AccessTracker final : public KeyObserver, public kv::ScriptReadObserver {
     Instant send_at = {};
   };
 
+  std::uint64_t access_hash(PartitionId partition, ByteView key) const;
   Tracked* tracked_pool(PoolId id);
   void record_read(Tracked& tracked, PartitionId partition, ByteView key);
 
@@ -69,6 +70,8 @@ class AccessTracker final : public KeyObserver, public kv::ScriptReadObserver {
   ClusterModule& cluster_;
   const MemoryLimit& limit_;
   std::map<PoolId, Tracked> tracked_;
+  // Of the keyspaces that were split. Their keys keep their hashes, and so their history.
+  std::map<PartitionId, PartitionId> ancestors_;
 };
 
 }  // namespace kvorum::node

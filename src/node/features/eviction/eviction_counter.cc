@@ -45,6 +45,11 @@ void EvictionCounter::reset() {
 }
 
 void EvictionCounter::forget_dropped(const Metadata& metadata) {
+  for (const auto& [id, count] : by_partition_) {
+    if (const auto* const keyspace = metadata.keyspaces().successor_of(id)) {
+      by_partition_[keyspace->first_partition] += count;
+    }
+  }
   std::erase_if(by_partition_, [&](const auto& one) { return metadata.is_dropped(one.first); });
 }
 

@@ -64,7 +64,7 @@ void LoggedMessages::flush() {
 bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
   const auto* partition = partitions_.find(id);
   if (partition == nullptr || !partition->follows_log()) {
-    return id < metadata_.keyspaces().next_partition;
+    return id < metadata_.keyspaces().next_partition && !metadata_.is_reserved(id);
   }
   const auto applied = partition->machine().applied();
   return applied > index || (applied == index && !partition->is_locked());

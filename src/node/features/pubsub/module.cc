@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "model/cluster/meta.h"
+#include "model/keyspaces/partitions.h"
 
 namespace kvorum::node {
 
@@ -57,6 +58,16 @@ void PubSubModule::on_disconnect(Session& session) {
   }
   tracking.disable(session);
   remote_tracking.on_disconnect(session.id);
+}
+
+void PubSubModule::on_switch(const Keyspace& keyspace) {
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (keyspace.had(id)) {
+      relayed.before_switch(*partition, descendants_of(keyspace, id));
+    }
+  }
+  remote_tracking.forget_dropped();
+  tracking.invalidate_all();
 }
 
 void PubSubModule::tick() {

@@ -32,6 +32,8 @@ class PubSubModule {
   PubSubModule(const PubSubModule&) = delete;  // its parts refer to one another
 
   void on_disconnect(Session& session);
+  // A split of the keyspace has switched. Its parents are still open.
+  void on_switch(const Keyspace& keyspace);
   // Every 100 ms.
   void tick();
   // Before the partitions are drained: listening followers should not wait for a heartbeat.

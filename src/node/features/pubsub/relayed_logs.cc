@@ -155,6 +155,17 @@ void RelayedLogs::before_deletion(const Partition& partition) {
   }
 }
 
+void RelayedLogs::before_switch(const Partition& parent, PartitionRange children) {
+  if (!sources_.contains(parent.id())) {
+    return;
+  }
+  if (const auto& source = follow(parent); source.relays) {
+    for (const auto child : children) {
+      queue({RelayRecord::Type::kTermEnd}, child, source.applied);
+    }
+  }
+}
+
 void RelayedLogs::release_all() {
   for (auto& [id, stream] : streams_) {
     release(stream);

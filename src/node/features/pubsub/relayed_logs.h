@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 
+#include "model/keyspaces/partitions.h"
 #include "node/base/runtime.h"
 #include "node/features/pubsub/pending_records.h"
 #include "node/features/pubsub/recent_channels.h"
@@ -46,6 +47,8 @@ class RelayedLogs {
   bool needs(const Partition& partition) const;
   // Ends the replica's last term if it can, and otherwise reports how far that has been relayed.
   void before_deletion(const Partition& partition);
+  // The children continue the parent's log, so its last term ends in each of their streams.
+  void before_switch(const Partition& parent, PartitionRange children);
   // The replica has skipped entries, or is deleted. It can end none of its terms. Returns whether
   // all of those entries are relayed.
   bool forget(PartitionId id) {

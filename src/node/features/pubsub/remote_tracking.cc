@@ -144,6 +144,10 @@ RemoteTracking::Relays::iterator RemoteTracking::drop(Relays::iterator relay) {
   return relays_.erase(relay);
 }
 
+void RemoteTracking::forget_dropped() {
+  std::erase_if(relays_, [this](const auto& one) { return deps_.metadata.is_dropped(one.first); });
+}
+
 void RemoteTracking::tick() {
   const auto now = deps_.runtime.now().mono;
   for (auto relay = relays_.begin(); relay != relays_.end();) {

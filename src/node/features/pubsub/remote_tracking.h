@@ -57,6 +57,8 @@ class RemoteTracking final : public ReplyGate, public KeyObserver {
   // After the reply to a forwarded request with tracked reads.
   void on_read(const Session& session, const Request& request);
   void on_disconnect(ConnId conn) { positions_.erase(conn); }
+  // The caller invalidates all keys.
+  void forget_dropped();
   void tick();
 
   // ReplyGate

@@ -6,7 +6,7 @@ std::uint64_t PlacementReport::placement_of(const Keyspace& keyspace) const {
   if (keyspace.id == KeyspaceId()) {
     return placement;
   }
-  const auto found = other_placements.find(keyspace.first_partition);
+  const auto found = other_placements.find(keyspace.original_partition());
   return found == other_placements.end() ? 0 : found->second;
 }
 

@@ -63,7 +63,7 @@ struct PlacementReport {
   using FeedLimits = std::map<PartitionId, std::uint64_t>;
 
   std::uint64_t placement = 0;  // the number that the node knows for `main`
-  // Those of the other keyspaces, by first partition.
+  // Those of the other keyspaces, by original partition.
   std::map<PartitionId, std::uint64_t> other_placements;
 
   std::uint64_t key_room = UINT64_MAX;  // bytes

@@ -108,6 +108,15 @@ Result<void> ScriptChange::submit_payload(const Session& session, ByteView paylo
 
 bool ScriptChange::ready(Session& session) {
   propose_checked(session);
+  // A fence behind a seal is never applied, and the children inherit the cached scripts.
+  const auto is_replaced = [this](PartitionId id) {
+    return deps_.metadata.keyspaces().successor_of(id) != nullptr;
+  };
+  if (phase_ == Phase::kFencing && std::ranges::any_of(unfenced_, is_replaced) &&
+      !KVORUM_MUTANT(kLostSplitFence)) {
+    unfenced_.clear();
+    phase_ = Phase::kApplied;
+  }
   // By then the partitions of all keyspaces that were created before the change are open.
   if (phase_ == Phase::kApplied && deps_.metadata.seen() != deps_.meta.machine().applied()) {
     deps_.runtime.yield(session.id);

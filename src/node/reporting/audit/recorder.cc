@@ -110,13 +110,14 @@ class AuditRecorder::Probe final : public ReplyProbe {
   }
 
   Probe(AuditRecorder& recorder, Request& request, AuditRequest record, FollowedKeys followed,
-        std::size_t bytes)
+        PartitionId first_partition, std::size_t bytes)
       : recorder_(recorder),
         recording_(recorder.recording_),
         request_(&request),
         inner_(std::move(request.probe)),
         record_(std::move(record)),
         followed_(std::move(followed)),
+        first_partition_(first_partition),
         bytes_(bytes) {
     if (request.kind == LeaderlessOperation::kKind) {
       static_cast<LeaderlessOperation&>(request).follow(followed_);
@@ -149,7 +150,9 @@ class AuditRecorder::Probe final : public ReplyProbe {
     }
     if (const auto recording = std::exchange(recording_, {}).lock()) {
       recording->release(bytes_);
-      recorder_.finish(session, *request_, record_, followed_);
+      recorder_.deps_.cluster.metadata.keyspaces().successor_of(first_partition_) != nullptr
+          ? recording->skip(Unchecked::kNoPosition)
+          : recorder_.finish(session, *request_, record_, followed_);
     }
   }
 
@@ -160,6 +163,7 @@ class AuditRecorder::Probe final : public ReplyProbe {
   std::unique_ptr<ReplyProbe> inner_;
   AuditRequest record_;  // what its keys have in common
   FollowedKeys followed_;
+  PartitionId first_partition_;  // after a split, the keys are no longer where `followed_` says
   std::size_t bytes_;
 };
 
@@ -269,8 +273,8 @@ std::optional<Unchecked> AuditRecorder::foresee(const Keyspace& keyspace, const 
       .lineage = keyspace->leaderless() ? lineage_of(*keyspace, current) : 0,
       .is_merged = keyspace->leaderless() && keyspace->conflict == Conflict::kMerge};
   recording_->begin(record);
-  request.probe =
-      std::make_unique<Probe>(*this, request, std::move(record), std::move(followed), bytes);
+  request.probe = std::make_unique<Probe>(*this, request, std::move(record), std::move(followed),
+                                          keyspace->first_partition, bytes);
 }
 
 void AuditRecorder::finish(const Session& session, const Request& request, AuditRequest& record,

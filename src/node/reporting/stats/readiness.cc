@@ -13,6 +13,17 @@
 
 namespace kvorum::node {
 
+void Readiness::on_switch(const Keyspace& keyspace) {
+  switched_at_[keyspace.id] = deps_.runtime.now().mono;
+}
+
+bool Readiness::is_new_child(PartitionId id) const {
+  const auto* const keyspace = deps_.metadata.keyspace_of(id);
+  const auto found = keyspace != nullptr ? switched_at_.find(keyspace->id) : switched_at_.end();
+  return found != switched_at_.end() &&
+         deps_.runtime.now().mono < found->second + deps_.runtime.options().request_timeout;
+}
+
 status::Condition Readiness::state(bool write) const {
   if (deps_.disk.queue().is_stalled()) {
     return status::Condition::kDiskStalled;
@@ -45,9 +56,9 @@ status::Condition Readiness::state(bool write) const {
       (keyspace->is_placed() && std::any_of(ids.begin(), ids.end(), is_cut_off))) {
     return status::Condition::kNoLeader;
   }
-  const bool behind = std::any_of(
-      deps_.partitions.begin(), deps_.partitions.end(),
-      [](const auto& one) { return one.second->is_resident() && one.second->is_catching_up(); });
+  const bool behind = deps_.partitions.any([this](const Partition& one) {
+    return one.is_resident() && one.is_catching_up() && !is_new_child(one.id());
+  });
   return behind ? status::Condition::kCatchingUp : status::Condition::kReady;
 }
 
@@ -113,7 +124,7 @@ bool Readiness::lacks_leader(const Keyspace& keyspace) const {
   return deps_.partitions.any([&](const Partition& one) {
     const bool counts = one.id() == kMetaPartition ? keyspace.is_placed() : keyspace.has(one.id());
     const auto leader = one.raft().leader();
-    return counts && one.is_resident() && (!leader || has_lost(leader));
+    return counts && one.is_resident() && (leader ? has_lost(leader) : !is_new_child(one.id()));
   });
 }
 

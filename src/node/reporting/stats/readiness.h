@@ -2,6 +2,8 @@
 // another node may be taken down.
 #pragma once
 
+#include <map>
+
 #include "health/node_status.h"
 #include "model/keyspaces/keyspace.h"
 #include "node/base/auth/user_store.h"
@@ -39,6 +41,9 @@ class Readiness {
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}
 
+  // Requests wait while the children of a split load and elect their leaders. Every node does that
+  // at the same time, so for one request timeout it is no reason to use another node.
+  void on_switch(const Keyspace& keyspace);
   status::Condition state(bool write) const;
   // Why this node cannot stand in for another one. Empty if it can.
   std::optional<status::Condition> redundancy() const;
@@ -46,6 +51,7 @@ class Readiness {
   status::Readiness collect() const;
 
  private:
+  bool is_new_child(PartitionId id) const;
   bool is_refilling() const;
   bool lacks_missed_writes() const;
   bool lacks_first_link() const;
@@ -57,6 +63,7 @@ class Readiness {
   status::Condition leaderless_state(const Keyspace& keyspace, bool write) const;
 
   Deps deps_;
+  std::map<KeyspaceId, Instant> switched_at_;
   mutable bool has_linked_ = false;  // from then on, a voter that restarts awaits the link
 };
 
