@@ -35,6 +35,7 @@ class ChildDigests;
 class Rewriter;
 class Scripts;
 class Table;
+struct DigestParts;
 struct Division;
 struct Feed;
 struct KeyRef;
@@ -210,6 +211,7 @@ class Machine {
 
   // Covers all replicated state, whereas digest() covers only the keys.
   std::uint64_t state_digest() const;
+  DigestParts digest_parts() const;  // of that
   // Checks about `budget` more bytes of the data against the digests (kv/machine/scrub.h).
   ScrubStep scrub(std::size_t budget);
   // Whether the store holds the right value for a cold row. True if the row has changed since.
@@ -259,6 +261,8 @@ class Machine {
     Version timed_version = {};                          // VersionCounter::timed()
     ClockOffset clock_offset = {};
   };
+  // For a checkpoint that begins now.
+  Record record(ByteView config, bool with_digest) const;
   static Bytes encode(const Record& record);
   static std::optional<Record> decode(ByteView bytes);
 
@@ -309,6 +313,11 @@ class Machine {
   struct State;  // kv/machine/state.h
 
  private:
+  friend bool can_hand_over(const Machine& parent);
+  friend std::vector<std::unique_ptr<Machine>> hand_over(Machine& parent, const Division& division,
+                                                         std::span<const std::uint64_t> key_digests,
+                                                         const Options& options);
+
   std::unique_ptr<State> state_;
   std::optional<Summary> locked_;
 };

@@ -182,6 +182,7 @@ class Chunks {
 
   // Those of another collection: as if new to the disk. None may be cold.
   void move_to(std::uint64_t collection);
+  void set_room(const ChunkRoom& room) { room_ = &room; }
 
   // For a checkpoint: calls put(number, node) for chunks that changed, gone(number) for rows
   // that no chunk has any more, and adds all numbers in order (for a stream, only of changed

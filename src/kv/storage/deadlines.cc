@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <span>
 
 #include "base/check.h"
 #include "base/work_containers.h"
@@ -55,6 +56,42 @@ void Deadlines::moved(Row* row) {
 void Deadlines::clear() {
   heap_ = {};
   expiring_ = {};
+}
+
+void Deadlines::take(const Deadlines& from, const Row& row) {
+  if (const auto at = row.timer(); at != Row::kNoTimer) {
+    const auto item = from.heap_[at];
+    expiring_.add(item.deadline);
+    work::push_back(heap_, item);
+    place(heap_.size() - 1, item);
+  }
+}
+
+void Deadlines::heapify() {
+  constexpr std::size_t kAhead = 16;
+  constexpr std::int64_t kSiftNs = 120;
+  for (auto at = (heap_.size() + kChildren - 2) / kChildren; at-- > 0;) {
+    work::charge(kSiftNs);
+    if (at >= kAhead) {
+      prefetch_down(at - kAhead);
+    }
+    down(at, heap_[at]);
+  }
+}
+
+// Brings the timers that down() will set into the cache. A timer directly follows its row's head.
+void Deadlines::prefetch_down(std::size_t at) const {
+  const auto item = heap_[at];
+  bring_near(item.row + 1);
+  for (auto first = at * kChildren + 1; first < heap_.size(); first = at * kChildren + 1) {
+    const std::span children(&heap_[first], std::min(kChildren, heap_.size() - first));
+    const auto least = std::ranges::min_element(children, {}, &Item::deadline);
+    if (item.deadline <= least->deadline) {
+      return;
+    }
+    bring_near(least->row + 1);
+    at = first + static_cast<std::size_t>(least - children.begin());
+  }
 }
 
 std::optional<WallMs> Deadlines::first() const {

@@ -19,6 +19,10 @@ class Deadlines {
   void remove(Row* row);  // nothing happens if it has none
   void moved(Row* row);   // the row lies elsewhere now
   void clear();
+  // For a split: takes over a row's deadline, if it has one. After the last row, `from` must be
+  // cleared, and heapify() restores the order here in O(n).
+  void take(const Deadlines& from, const Row& row);
+  void heapify();
 
   std::optional<WallMs> of(const Row& row) const {
     const auto at = row.timer();
@@ -49,6 +53,7 @@ class Deadlines {
   void place(std::size_t at, Item item);
   void up(std::size_t at, Item item);
   void down(std::size_t at, Item item);
+  void prefetch_down(std::size_t at) const;
 
   std::vector<Item> heap_;
   Expiring expiring_;

@@ -24,6 +24,17 @@ class ExpiringHashes {
     memory_bytes_ -= kNodeBytes + key.size();
   }
 
+  // Moves the earliest hash to target_of(key), which must have no later one.
+  template <class TargetOf>
+  void move_first(const TargetOf& target_of) {
+    auto node = hashes_.extract(hashes_.begin());
+    const auto bytes = kNodeBytes + node.value().second.size();
+    ExpiringHashes& target = target_of(ByteView(node.value().second));
+    target.hashes_.insert(target.hashes_.end(), std::move(node));
+    target.memory_bytes_ += bytes;
+    memory_bytes_ -= bytes;
+  }
+
   std::optional<WallMs> first() const {
     return hashes_.empty() ? std::nullopt : std::optional(hashes_.begin()->first);
   }

@@ -99,6 +99,11 @@ class Large {
 
   // Of a copy: makes it another collection.
   void move_to(std::uint64_t id);
+  // When it moves to another table.
+  void set_room(const ChunkRoom& room) {
+    order_.set_room(room);
+    names_.set_room(room);
+  }
   // For a checkpoint: hands over the chunks that changed, and answers the row's value.
   Bytes write(const Chunks::Put& put, const Chunks::Gone& gone);
   std::vector<std::uint32_t> rows() const;  // numbers of those that the disk has of it

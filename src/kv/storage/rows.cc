@@ -377,10 +377,17 @@ void Rows::next_bucket(std::uint64_t& position, std::vector<const Row*>& out) co
   }
 }
 
-// Takes the first rows of all chains, then their second ones, and so on. It appends without a
-// branch, because no predictor can know which buckets are empty and where a chain ends.
 void Rows::next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
                         std::vector<const Row*>& out) const {
+  const auto before = out.size();
+  collect_buckets(position, end, count, out);
+  work::charge(work::kLookupNs * static_cast<std::int64_t>(out.size() - before));
+}
+
+// Takes the first rows of all chains, then their second ones, and so on. It appends without a
+// branch, because no predictor can know which buckets are empty and where a chain ends.
+void Rows::collect_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
+                           std::vector<const Row*>& out) const {
   constexpr std::size_t kShortKeyBytes = 32;
   const auto before = out.size();
   auto size = before;
@@ -416,7 +423,6 @@ void Rows::next_buckets(std::uint64_t& position, std::uint64_t end, std::size_t 
     }
   }
   out.resize(size);
-  work::charge(work::kLookupNs * static_cast<std::int64_t>(size - before));
 }
 
 bool Rows::each_key(std::uint64_t& position, std::size_t count,
@@ -468,6 +474,44 @@ const Row* Rows::random(std::uint64_t draw) const {
     if (prng.chance(7, 8)) {  // elsewhere, so that a row behind a long gap is not drawn more often
       bucket = prng.below(in->size());
     }
+  }
+}
+
+void Rows::take_slot(Rows& from, Slot slot) {
+  if (std::as_const(from).table(slot).rows == 0) {
+    return;
+  }
+  const auto& in = table(slot) = std::exchange(from.table(slot), {});
+  CHECK(in.gone == 0);
+  if (groups_ == nullptr) {
+    groups_ = std::make_unique<SlotGroups>();
+    memory_bytes_ += sizeof(SlotGroups);
+  }
+  const auto bucket_bytes = in.size() * sizeof(Row*) + kAllocatorHead;
+  for (auto* const rows : {this, &from}) {
+    const std::size_t sign = rows == this ? 1 : SIZE_MAX;
+    auto& group = (*rows->groups_)[slot.value() / kGroupSlots];
+    group.occupied ^= std::uint64_t{1} << slot.value() % kGroupSlots;
+    group.live += sign * in.live();
+    rows->live_ += sign * in.live();
+    rows->memory_bytes_ += sign * bucket_bytes;
+    ++rows->epoch_;
+  }
+}
+
+void Rows::count_taken(Rows& from, std::uint64_t& position, std::vector<const Row*>& out) {
+  constexpr std::size_t kBatchBuckets = 128;
+  const auto move = [&](std::size_t Rows::* counter, std::size_t amount) {
+    this->*counter += amount;
+    from.*counter -= amount;
+  };
+  out.clear();
+  collect_buckets(position, kEnd, kBatchBuckets, out);
+  for (const auto* const row : out) {
+    const auto need = need_of(row->key_size(), row->stored_size(), row->room());
+    move(&Rows::memory_bytes_, block_bytes(need) + kAllocatorHead);
+    move(&Rows::key_bytes_, row->key_size() + kColdRowBytes);
+    move(&Rows::cold_, row->cold() ? 1 : 0);
   }
 }
 

@@ -295,6 +295,12 @@ class Rows {
   // count: like changed values, they wait only for the next checkpoint.
   std::size_t key_bytes() const { return sizeof pages_ + key_bytes_; }
 
+  // For a split: takes all rows of the slot, which is empty here. None of them may be gone.
+  void take_slot(Rows& from, Slot slot);
+  // Afterwards a walk from position 0 to kEnd must move their memory into this table's statistics.
+  // Each call replaces `out` with the next rows, which are then in the processor's cache.
+  void count_taken(Rows& from, std::uint64_t& position, std::vector<const Row*>& out);
+
   // Frees up to `count` rows, of a table that is no longer used. True while more is left.
   bool free_slice(std::size_t count);
 
@@ -337,6 +343,9 @@ class Rows {
     bring_near(reinterpret_cast<const void*>(address + 64));
     return row;
   }
+  // As next_buckets(), but reports no work.
+  void collect_buckets(std::uint64_t& position, std::uint64_t end, std::size_t count,
+                       std::vector<const Row*>& out) const;
   void resize(SlotTable& table, unsigned bits);
   void shrink(SlotTable& table);
   void unlink(Slot slot, Link link);

@@ -19,10 +19,6 @@ constexpr std::size_t kDirtyOverhead = 32;
 constexpr std::int64_t kExpiryNs = 1500;
 constexpr std::int64_t kRollBackNs = 500;
 
-bool may_be_queue(Type type) {
-  return type == Type::kList || type == Type::kZset || type == Type::kStream;
-}
-
 std::uint64_t mix(std::uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
   z = (z ^ (z >> 27)) * 0x94d049bb133111eb;

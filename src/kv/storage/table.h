@@ -6,6 +6,7 @@
 #include <boost/unordered/unordered_map.hpp>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -178,6 +179,18 @@ class Table {
   // Forgets every row and hands the memory over, to be freed later. A checkpoint in progress must
   // have encoded all records. With `lists_keys`, deletions() learns which keys there were.
   Rows drop(bool lists_keys = false);
+  // Whether the checkpoints so far have taken all changes of keys and chunks.
+  bool is_clean() const {
+    return encoder_ == nullptr && dirty_.empty() && gone_.empty() && detached_.empty();
+  }
+  // For a split: moves the keys of a clean table to empty ones, each slot to parts[part_of(slot)].
+  // The caller supplies their digests, because computing them would read all values. Only drop()
+  // may follow.
+  struct Part {
+    Table* table = nullptr;
+    std::uint64_t digest = 0;
+  };
+  void divide(std::span<const Part> parts, const std::function<std::size_t(Slot)>& part_of);
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
   // Collections that wait for free_some(), and those that it has begun to free in slices.
@@ -260,6 +273,11 @@ class Table {
            (collection != nullptr ? collection->value_bytes() + FieldTtls(collection).bytes()
                                   : row.value_size());
   }
+  static bool may_be_queue(Type type) {
+    return type == Type::kList || type == Type::kZset || type == Type::kStream;
+  }
+  // After Rows::take_slot(): takes the deadlines and large collections of those rows too.
+  void take_rows(Table& from);
   // Adds the row to the sums and indexes that before_change() removes it from.
   void include(const KeyRef& ref, const Row& row);
   const Large* large_of_collection(const Row& row) const;
