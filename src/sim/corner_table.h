@@ -509,6 +509,51 @@ inline constexpr Corner kCommonCorners[] = {
     // Contexts go to other keys, and a prefix policy trades W for R. Slow disks prolong that.
     {"leaderless-drill",
      "leaderless_drill=1 nodes=3 clients=1 operations=20 disk_mean_us=10000 faults_end_ms=0"},
+    // Splits without faults, under clients of all kinds.
+    {"split-calm",
+     "split_ms=200 split_calm=1 split_cancel_percent=50 split_clients=2 consumers=2 clients=6 "
+     "operations=1500 think_us=5000 once_percent=40 script_percent=10 list_percent=10 "
+     "give_up_ms=8000 delay_mean_us=2000 checkpoint_ms=50 faults_end_ms=3000"},
+    // ... and with nodes that forward the commands.
+    {"split-forwarded",
+     "split_ms=200 split_calm=1 split_clients=2 forwarding=1 nodes=5 clients=6 operations=1500 "
+     "think_us=5000 pipeline=4 give_up_ms=8000 delay_mean_us=2000 faults_end_ms=3000"},
+    // Checkpoints and renames compete with the steps of the copy.
+    {"split-copies",
+     "split_ms=200 split_cancel_percent=30 split_clients=3 clients=4 operations=1000 keys=64 "
+     "value_bytes=3000 think_us=10000 list_percent=30 checkpoint_ms=5 disk_mean_us=5000 "
+     "faults_end_ms=4000"},
+    // Replicas fall behind during the copy, and get snapshots.
+    {"split-snapshots",
+     "split_ms=100 split_fault_percent=100 clients=4 operations=1000 keys=64 value_bytes=1000 "
+     "read_percent=10 think_us=10000 checkpoint_ms=20 log_keep_kb=1 cut_ms=700 fault_for_ms=200 "
+     "faults_end_ms=4000"},
+    // Machines lose power at each step, and some disks are slow.
+    {"split-crashes",
+     "split_ms=200 split_fault_percent=100 split_clients=1 clients=4 operations=600 think_us=25000 "
+     "weak_percent=30 disk_mean_us=5000 crash_ms=60000 disk_slow_ms=1000 power_percent=100 "
+     "fault_for_ms=100 faults_end_ms=4000"},
+    // Disks are lost around the switch, and replicas move afterwards.
+    {"split-lost-disks",
+     "split_ms=200 split_fault_percent=100 forwarding=1 nodes=5 member_ms=1500 clients=4 "
+     "operations=600 think_us=30000 weak_percent=50 vote_again_ms=200 disk_lost_ms=2000 "
+     "cut_ms=1500 fault_for_ms=500 faults_end_ms=6000"},
+    // The operator cancels while the controller advances the phase.
+    {"split-cancels",
+     "split_ms=50 split_cancel_percent=90 split_clients=1 clients=2 operations=400 think_us=20000 "
+     "delay_mean_us=2000 disk_mean_us=5000 faults_end_ms=4000"},
+    // Group 0 has no leader, so nodes end the hold while the parents are sealed.
+    {"split-outages",
+     "split_ms=100 split_outage_ms=4000 split_clients=1 forwarding=1 nodes=5 member_ms=60000 "
+     "clients=3 operations=300 think_us=80000 give_up_ms=8000 faults_end_ms=8000"},
+    // A split starts again while a node still reports the attempt that has been cancelled.
+    {"split-late-reports",
+     "split_ms=100 split_fault_percent=100 clients=2 operations=300 think_us=80000 "
+     "late_table_ms=60000 pause_ms=60000 fault_for_ms=3000 faults_end_ms=12000"},
+    // A majority is destroyed between the hold and the switch.
+    {"split-disasters",
+     "split_ms=200 lose_majority_ms=100 nodes=5 clients=3 operations=400 think_us=30000 "
+     "delay_mean_us=2000 disk_mean_us=5000 late_table_ms=1000 fault_for_ms=100 faults_end_ms=3000"},
     // A stronger policy reaches some nodes late.
     {"late-policies",
      "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "

@@ -194,6 +194,13 @@ class MemStore final : public Store {
     return found;
   }
 
+  bool has_rows(PartitionId id) const {
+    const std::lock_guard lock(*mutex_);
+    const auto* partition = find(id);
+    return partition && std::ranges::any_of(partition->generations,
+                                            [](const auto& one) { return !one.second->empty(); });
+  }
+
  private:
   const Partition* find(PartitionId id) const {
     const auto found = partitions_.find(id);
@@ -282,6 +289,12 @@ std::unique_ptr<Store> copy_mem(const Store& store) {
   const auto* mem = dynamic_cast<const MemStore*>(&store);
   CHECK(mem != nullptr, "only a store in memory can be copied");
   return std::make_unique<MemStore>(*mem);
+}
+
+bool has_rows_in_mem(const Store& store, PartitionId id) {
+  const auto* mem = dynamic_cast<const MemStore*>(&store);
+  CHECK(mem != nullptr, "only a store in memory can be searched");
+  return mem->has_rows(id);
 }
 
 }  // namespace kvorum::store

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "base/shown_text.h"
 #include "kv/storage/feed_state.h"
 #include "kv/storage/stored_row.h"
@@ -32,6 +33,9 @@ Result<void> ChildChanges::add(ByteView key, std::optional<ByteView> value) {
   }
   if (key == Feed::kStoreKey && value) {
     return fail(ErrorCode::kConfig, "partition {} has a change feed", division_.parent.value());
+  }
+  if (KVORUM_MUTANT(kSplitForgetsOnce) && key.starts_with(kOnceClientType)) {
+    return {};
   }
   for (const auto child : division_.children) {
     append(child, key, value);

@@ -25,9 +25,8 @@ bool has_majority(const std::vector<node::Survey>& surveys, const node::Recovery
          2 * std::ranges::count_if(voters, survives) > std::ssize(voters);
 }
 
-bool is_recovered(const node::Survey& survey, Formation id) {
-  return survey.table.members.recovery == id &&
-         std::ranges::all_of(survey.groups, [](const auto& one) { return one.second.has_leader; });
+bool has_all_leaders(const node::Survey& survey) {
+  return std::ranges::all_of(survey.groups, [](const auto& one) { return one.second.has_leader; });
 }
 
 }  // namespace
@@ -172,7 +171,7 @@ void Disaster::interrupt(const node::RecoveryPlan& plan) {
 }
 
 void Disaster::record_loss(const KeyspaceTable& table) {
-  loss_.of_table = table.version < cluster_.table().version;
+  loss_.of_table = loss_.of_table || table.version < cluster_.table().version;
   const auto lost = cluster_.on_recovery(table);
   ++counts_[lost.empty() ? "recoveries without loss" : "recoveries with loss"];
   loss_.recovered_at = cluster_.now();
@@ -269,7 +268,7 @@ void Disaster::check_emptied(const node::RecoveryPlan& plan, const node::Replica
     };
     const bool is_salvaged = choice.partitions.contains(id) && choice.partitions.at(id).source;
     if (std::ranges::none_of(plan.survivors, is_complete) && !is_salvaged &&
-        std::ranges::count(plan.emptied, id) == 0) {
+        std::ranges::count(plan.emptied, id) == 0 && cluster_.table().successor_of(id) == nullptr) {
       cluster_.fail(Failure::kSafety, "a recovery names the partitions that it empties",
                     fmt::format("no survivor has a complete replica of partition {}", id.value()));
     }
@@ -297,15 +296,24 @@ void Disaster::run_tool(const node::RecoveryPlan& plan) {
   if (run_step({"COMMIT", id, node::RecoveryPlan::of(frozen).encode()}).empty()) {
     return give_up("cannot commit");
   }
-  const bool recovered = caller_.run_until(kToolTimeout, [&] {
+  const auto has_id = [formation](const auto& one) {
+    return one.table.members.recovery == formation;
+  };
+  bool runs_again = false;
+  const bool is_over = caller_.run_until(kToolTimeout, [&] {
     caller_.run_for(kSurveyPause);
     const auto surveys = run_step({"SURVEY"});
-    return !surveys.empty() && std::ranges::all_of(surveys, [formation](const auto& survey) {
-      return is_recovered(survey, formation);
-    });
+    if (surveys.empty() || !std::ranges::all_of(surveys, has_id)) {
+      return false;
+    }
+    runs_again = node::needs_another_run(frozen, surveys);
+    return runs_again || std::ranges::all_of(surveys, has_all_leaders);
   });
-  if (!recovered) {
+  if (!is_over) {
     give_up("leaves a partition without a leader");
+  } else if (const auto surveys = runs_again ? settled_survey() : Surveys(); !surveys.empty()) {
+    ++counts_["recoveries repeated after a switch"];
+    run_tool(node::RecoveryPlan::of(surveys));
   }
 }
 

@@ -40,6 +40,7 @@ void ShortScanDrill::report(Outcome& outcome) {
     outcome.counts["short scans at a start"] += counts.refused_starts;
     outcome.counts["short scans of a running node"] += counts.failed_reads;
     outcome.counts["shortened snapshot chunks"] += counts.shortened_chunks;
+    outcome.counts["short scans of a split"] += counts.split_steps;
   }
 }
 

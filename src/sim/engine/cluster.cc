@@ -112,23 +112,47 @@ void Cluster::learn_members(const Server& server) {
   const auto& group0 = *server.node().machine(kMetaPartition);
   if (const auto written = group0.version_of(kKeyspacesRowKey); written > table_written_) {
     table_written_ = written;
-    table_ = decode_keyspaces(group0.get(kKeyspacesRowKey).value_or(Bytes())).value_or(table_);
+    auto newer = decode_keyspaces(group0.get(kKeyspacesRowKey).value_or(Bytes())).value_or(table_);
+    const auto before = std::exchange(table_, std::move(newer));
     learn_partitions(table_);
+    learn_switches(before);
+  }
+}
+
+// Each table builds on one that a node has applied, so `before` is the one with the parents.
+void Cluster::learn_switches(const KeyspaceTable& before) {
+  for (const auto& keyspace : before.keyspaces) {
+    if (!keyspace.split || !keyspace.split->is_running() ||
+        table_.successor_of(keyspace.first_partition) == nullptr) {
+      continue;
+    }
+    for (const auto parent : partitions_of(keyspace)) {
+      const auto children = children_of(keyspace, parent);
+      auto voters = nodes_in_service();
+      std::erase_if(voters, [&](NodeId node) { return !votes(node, children[0]); });
+      watch_.on_switch(parent, children, voters);
+    }
   }
 }
 
 void Cluster::learn_partitions(const KeyspaceTable& table) {
-  partitions_.clear();
-  for (std::uint32_t i = 0; i <= ordered_partitions(options_); ++i) {
-    partitions_.emplace_back(i);
+  const auto* main = table.find(KeyspaceId());
+  main_partitions_ = main != nullptr && !main->leaderless()
+                         ? partitions_of(*main)
+                         : PartitionRange(PartitionId(1), ordered_partitions(options_));
+  partitions_ = {kMetaPartition};
+  for (const auto id : main_partitions_) {
+    partitions_.push_back(id);
   }
   for (const auto& keyspace : table.keyspaces) {
     for (const auto id : partitions_of(keyspace)) {
-      if (!keyspace.leaderless() && id > partitions_.back()) {
+      if (!keyspace.leaderless() && &keyspace != main) {
         partitions_.push_back(id);
-        watch_.add(id);
       }
     }
+  }
+  for (const auto id : partitions_) {
+    watch_.add(id);
   }
 }
 
@@ -136,7 +160,7 @@ std::map<PartitionId, Instant> Cluster::on_recovery(const KeyspaceTable& table) 
   table_ = table;
   table_written_ = {};
   learn_partitions(table_);
-  return watch_.on_recovery();
+  return watch_.on_recovery(table);
 }
 
 void Cluster::on_restored(const KeyspaceTable& table) {

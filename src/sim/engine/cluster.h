@@ -98,6 +98,7 @@ class Cluster final : private Hosts, private ServerHost {
   const MemberList& members() const { return table_.members; }
   const KeyspaceTable& table() const { return table_; }
   const std::vector<PartitionId>& partitions() const { return partitions_; }  // ordered ones
+  PartitionRange main_partitions() const override { return main_partitions_; }
   // By that table. Null unless the partition's keyspace is placed.
   const Placement* placement(PartitionId id) const;
   PartitionId partition_of(ByteView keyspace, ByteView key) const;  // 0: no such keyspace
@@ -165,6 +166,7 @@ class Cluster final : private Hosts, private ServerHost {
   void exited(NodeId node, bool disk_damaged) override;
 
   void learn_members(const Server& server);
+  void learn_switches(const KeyspaceTable& before);
   void learn_partitions(const KeyspaceTable& table);
   std::string unrest(PartitionId id) const;
 
@@ -191,6 +193,7 @@ class Cluster final : private Hosts, private ServerHost {
   KeyspaceTable table_;
   Version table_written_;
   std::vector<PartitionId> partitions_;
+  PartitionRange main_partitions_{PartitionId(1), 0};
   Failure failure_ = Failure::kNone;
   std::string kind_;
   std::string why_;

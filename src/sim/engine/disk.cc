@@ -47,6 +47,11 @@ std::unique_ptr<SimStore> SimStore::copy() const {
   return other;
 }
 
+bool SimStore::has_anything_of(PartitionId partition) const {
+  return store::has_rows_in_mem(*live_, partition) ||
+         std::ranges::contains(live_->partitions().value(), partition);
+}
+
 Result<void> SimStore::write(const std::vector<const store::Batch*>& batches) {
   meet_faults(batches);
   if (failed_) {

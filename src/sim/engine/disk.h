@@ -49,6 +49,7 @@ class SimStore final : public store::Store {
 
   const store::Store& durable() const { return *durable_; }
   std::unique_ptr<SimStore> copy() const;  // of what is durable
+  bool has_anything_of(PartitionId partition) const;  // meets no fault
 
   // The process is gone, and with `power` the machine too: then only a part, drawn by `prng`, of
   // what was not synced is found again. So it is after a failed write or sync, power or not: all,

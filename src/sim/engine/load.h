@@ -54,7 +54,10 @@ class Load {
   virtual void on_start(const Server&) {}
   virtual void on_iteration(const Server&) {}
   virtual void on_retired(const Server&) {}
+  // A data client got this error. One that gets no reply reports -UNKNOWN.
+  virtual void on_client_error(const std::string&) {}
   virtual bool allows_disk_loss() const { return true; }
+  virtual bool allows_disaster() const { return true; }
   // Before a majority is destroyed, after that, and after the recovery.
   virtual void on_disaster() {}
   virtual void on_majority_lost() {}

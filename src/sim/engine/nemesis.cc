@@ -71,6 +71,17 @@ void Nemesis::next(Kind& kind) {
   });
 }
 
+bool Nemesis::strike(NodeId node, Prng& prng) {
+  if (over_ || paused_ || kinds_.empty()) {
+    return false;
+  }
+  target_ = node;
+  options_.crash_ms > 0 && prng.chance(1, 3) ? crash(prng)
+                                             : kinds_[prng.below(kinds_.size())]->strike(prng);
+  target_ = {};
+  return true;
+}
+
 void Nemesis::end() {
   over_ = true;
   heal();
@@ -164,13 +175,18 @@ Duration Nemesis::lasts(Prng& prng) const {
 }
 
 Server& Nemesis::any(Prng& prng) {
+  if (target_) {
+    return *servers_.at(std::exchange(target_, {}));
+  }
   return *servers_.at(NodeId(1 + static_cast<std::uint32_t>(prng.below(servers_.size()))));
 }
 
 // Often a leader: that is where the harm is done.
 Server& Nemesis::victim(Prng& prng) {
-  const PartitionId partition(
-      static_cast<std::uint32_t>(prng.below(static_cast<std::uint64_t>(options_.partitions) + 1)));
+  if (target_) {
+    return any(prng);
+  }
+  const auto partition = cluster_.partitions()[prng.below(cluster_.main_partitions().size() + 1)];
   const bool leads = prng.chance(1, 2);
   auto& otherwise = any(prng);
   for (auto& [id, server] : servers_) {

@@ -38,6 +38,8 @@ class Nemesis {
   // would leave the core without a majority of group 0.
   void begin_outage();
   const Outage& outage() const { return outage_; }
+  // Begins one of the run's kinds of faults at that node. False: it has none, or none may begin.
+  bool strike(NodeId node, Prng& prng);
   // While it is set, no disk is lost and all_whole() is false.
   void protect_disks(bool on) { protects_disks_ = on; }
   // A server went down by itself. It is started again after a while, on an empty disk if its own
@@ -101,6 +103,7 @@ class Nemesis {
   std::map<NodeId, Prng> restarts_;  // of servers that went down by themselves
   std::vector<NodeId> unmounted_;
   Outage outage_;
+  NodeId target_;  // of strike(): the next server that is chosen
   bool formed_ = false;
   bool protects_disks_ = false;
   bool paused_ = false;

@@ -86,10 +86,9 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   return options;
 }
 
-bool has_suspended_work(const node::Node& node, const Options& options) {
-  for (std::uint32_t id = 1; id <= ordered_partitions(options); ++id) {
-    if (const auto* machine = node.machine(PartitionId(id));
-        machine != nullptr && machine->is_locked()) {
+bool has_suspended_work(const node::Node& node, const ServerHost& host) {
+  for (const auto id : host.main_partitions()) {
+    if (const auto* machine = node.machine(id); machine != nullptr && machine->is_locked()) {
       return true;
     }
   }
@@ -442,7 +441,7 @@ void Server::turn() {
     stop();
   }
   const auto cost = (kTurnCost + kInputCost * static_cast<std::int64_t>(inputs.size())) * factor_;
-  const bool yielded = out_.wake_at <= now.mono && has_suspended_work(*node_, options_);
+  const bool yielded = out_.wake_at <= now.mono && has_suspended_work(*node_, host_);
   busy_until_ = events_.now() + cost + (yielded ? kSliceCost : Duration());
   wake_at_ = late ? events_.now() : clock_.true_time(out_.wake_at);
   if (stopping_ && (node_->idle() || events_.now() >= stop_at_)) {

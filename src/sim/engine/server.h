@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "model/keyspaces/partitions.h"
 #include "node/base/memory_archive.h"
 #include "node/base/cluster/identity.h"
 #include "node/node.h"
@@ -36,6 +37,8 @@ class ServerHost {
   virtual ~ServerHost() = default;
   // A turn's effects, before any of them leaves the node.
   virtual void on_turn(NodeId node, const node::Output& out) = 0;
+  // By the newest keyspace table. Empty if `main` is leaderless.
+  virtual PartitionRange main_partitions() const { return {PartitionId(1), 1}; }
   // Whether each frame needs a packet of its own, with its route.
   virtual bool is_slow(NodeId /*from*/, NodeId /*to*/) const { return false; }
   virtual void send(NodeId from, NodeId to, Bytes frames, wire::Route route) = 0;

@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 #include "kv/machine/machine.h"
+#include "node/control/split/child_copier.h"
+#include "node/control/split/child_scan.h"
 #include "node/replication/leaderless/journal.h"
 #include "node/replication/leaderless/stored_records.h"
 #include "sim/engine/chance.h"
@@ -88,6 +90,14 @@ bool has_digest(ByteView partition_record) {
   return record && record->digest;
 }
 
+// The node keeps running, and cancels the split later. Watch checks the children of any switch.
+bool is_split_step(const node::DiskDone& done) {
+  const auto* const step = std::get_if<node::ReaderDone>(&done);
+  return step != nullptr &&
+         (dynamic_cast<const node::ChildCopier*>(step->reader.get()) != nullptr ||
+          dynamic_cast<const node::ChildScan*>(step->reader.get()) != nullptr);
+}
+
 }  // namespace
 
 ShortScans::ShortScans(const Options& options, const EventQueue& events, NodeId node)
@@ -155,7 +165,9 @@ void ShortScans::on_done(std::vector<node::DiskDone>& done) {
   if (std::exchange(has_ended_scan_, false)) {
     const bool has_failed = std::ranges::any_of(
         done, [](const auto& one) { return std::holds_alternative<node::DiskFailed>(one); });
-    was_trusted_ = was_trusted_ || !has_failed;
+    const bool is_split = std::ranges::any_of(done, is_split_step);
+    was_trusted_ = was_trusted_ || (!has_failed && !is_split);
+    counts_.split_steps += is_split ? 1 : 0;
     counts_.failed_reads += has_failed ? 1 : 0;
   }
   for (auto& one : done) {

@@ -21,6 +21,7 @@ class ShortScans {
     std::uint64_t refused_starts = 0;
     std::uint64_t failed_reads = 0;
     std::uint64_t shortened_chunks = 0;
+    std::uint64_t split_steps = 0;
   };
 
   ShortScans(const Options& options, const EventQueue& events, NodeId node);

@@ -3,7 +3,6 @@
 #include <variant>
 
 #include "kv/machine/machine.h"
-#include "kv/machine/stored_digest.h"
 
 namespace kvorum::sim {
 namespace {
@@ -19,20 +18,27 @@ bool names_generation(const std::optional<Bytes>& bytes, Generation generation) 
 
 bool matches_its_digest(const Server& server, PartitionId id) {
   const auto record = kv::Machine::decode(durable_record(server, id).value_or(Bytes()));
-  if (!record || !record->digest) {
-    return true;
+  return !record || !record->digest || durable_digests(server, id).has_value();
+}
+
+}  // namespace
+
+std::optional<kv::DigestParts> durable_digests(const Server& server, PartitionId id) {
+  const auto record = kv::Machine::decode(durable_record(server, id).value_or(Bytes()));
+  if (!record) {
+    return std::nullopt;
   }
   kv::StoredDigest digest;
   for (auto rows = server.store().durable().rows(id, record->generation); rows->valid();
        rows->next()) {
     if (!digest.add(rows->key(), rows->value())) {
-      return false;
+      return std::nullopt;
     }
   }
-  return digest.is_complete() && digest.parts(record->log_time).combined() == record->digest;
+  const auto parts = digest.parts(record->log_time);
+  return digest.is_complete() && parts.combined() == record->digest ? std::optional(parts)
+                                                                    : std::nullopt;
 }
-
-}  // namespace
 
 void Generations::on_start(const Server& server) {
   for (const auto& [id, copy] : std::exchange(copies_[server.id()], {})) {

@@ -8,9 +8,13 @@
 #include <string>
 #include <utility>
 
+#include "kv/machine/stored_digest.h"
 #include "sim/engine/server.h"
 
 namespace kvorum::sim {
+
+// The digests of a partition's durable records. Empty unless they match its state record.
+std::optional<kv::DigestParts> durable_digests(const Server& server, PartitionId id);
 
 class Generations {
  public:

@@ -2,11 +2,27 @@
 
 #include <algorithm>
 
+#include "base/checksum.h"
+
 namespace kvorum::sim {
 
 bool Loss::affects_placed(const Keyspace& keyspace) const {
   return std::ranges::any_of(placed_since,
                              [&](const auto& lost) { return keyspace.has(lost.first); });
+}
+
+PartitionId Loss::partition_of(const KeyspaceTable& table, ByteView keyspace, ByteView key) const {
+  const auto* const found = table.find(keyspace);
+  if (found == nullptr) {
+    return {};
+  }
+  for (const auto& layout : found->former_layouts) {
+    if (const auto id = partition_at(layout.first, layout.partitions, slot_of(key));
+        placed_since.contains(id)) {
+      return id;
+    }
+  }
+  return found->partition_of(slot_of(key));
 }
 
 std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history,

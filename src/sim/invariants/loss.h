@@ -27,6 +27,9 @@ struct Loss {
 
   bool affects_placed(const Keyspace& keyspace) const;
 
+  // The key's partition, or the ancestor of it that has lost entries. 0: no such keyspace.
+  PartitionId partition_of(const KeyspaceTable& table, ByteView keyspace, ByteView key) const;
+
   // Returns the partition of a record.
   using Locate = std::function<PartitionId(const HistoryRecord&)>;
 

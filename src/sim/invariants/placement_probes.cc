@@ -155,17 +155,16 @@ void PlacementProbes::probe_stop() {
 }
 
 void PlacementProbes::probe_level() {
-  const auto lists = cluster_list_keys(ordered_partitions(options_));
+  const auto ids = cluster_.main_partitions();
+  const auto lists = cluster_list_keys(static_cast<std::uint32_t>(ids.size()));
   const auto i = static_cast<std::uint32_t>(random_.below(lists.size()));
-  const auto asked =
-      options_.forwarding != 0 ? caller_.any_node(random_) : cluster_.leader(PartitionId(i + 1));
+  const auto asked = options_.forwarding != 0 ? caller_.any_node(random_) : cluster_.leader(ids[i]);
   if (!asked || !cluster_.running(*asked)) {
     return;
   }
   const bool asks_three = random_.chance(1, 2);
-  const auto must_refuse = [i, asks_three](const Server& server) {
-    const auto sets =
-        asks_three ? server.placement(PartitionId(i + 1)).replicas : Placement::Sets();
+  const auto must_refuse = [ids, i, asks_three](const Server& server) {
+    const auto sets = asks_three ? server.placement(ids[i]).replicas : Placement::Sets();
     return !sets.empty() && sets[i].size() == 3;
   };
   ask(*cluster_.servers().at(*asked),

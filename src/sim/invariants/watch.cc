@@ -38,7 +38,8 @@ void Watch::started(const Server& server, Instant now) {
   for (const auto id : partitions_) {
     auto& log = logs_[{server.id(), id}];
     const bool is_same_disk = server.incarnation() == log.incarnation && !server.runs_on_copy();
-    const auto promised = is_same_disk ? log.promised : Term();
+    const bool is_open = server.node().group(id) != nullptr;
+    const auto promised = is_same_disk && (is_open || !is_replaced(id)) ? log.promised : Term();
     const auto term = std::max(server.store().hard_state(id)->term, tombstones.of(id).term);
     if (term < promised) {
       fail_("durable promises",
@@ -50,7 +51,8 @@ void Watch::started(const Server& server, Instant now) {
     log.incarnation = server.incarnation();
     log.started = now;
     log.deleted = tombstones.of(id);
-    log.is_open = server.node().group(id) != nullptr;
+    log.is_open = is_open;
+    log.awaits_child = !is_open && groups_[id].inherited;
     const auto extent = server.store().log(id);
     log.base = extent->base;
     log.base_term = extent->base_term;
@@ -71,6 +73,9 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   if (server.short_scans().was_trusted()) {
     fail_("short scans are detected",
           fmt::format("node {} takes a part of a partition for all of it", server.id().value()));
+  }
+  for (const auto id : children_) {
+    read_child(server, id);
   }
   for (const auto& job : out.disk) {
     if (const auto* write = std::get_if<node::WriteJob>(&job)) {
@@ -95,14 +100,23 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
         check_leader(server, id, group->term());
       }
       check_commit(server, id);
-      check_state(server, id);
+      check_split(server, id);
+      is_replaced(id) ? void() : check_state(server, id);
     }
-    if (server.options().placed != 0) {
+    if (server.options().placed != 0 && !is_replaced(id)) {
       check_placement(server, id);
     }
   }
-  // Simulated disks report their damage as errors, so only a corrupted replica may differ.
+  check_alarms(server, out);
+}
+
+// Simulated disks report their damage as errors, so only a corrupted replica may differ.
+void Watch::check_alarms(const Server& server, const node::Output& out) {
   for (const auto& line : out.log) {
+    if (!corrupted_ && line.text.contains("its keys in memory do not match their digest")) {
+      fail_("children have their parent's keys",
+            fmt::format("node {}: {}", server.id().value(), line.text));
+    }
     if (!line.text.starts_with(node::kAlarmPrefix)) {
       continue;
     }
@@ -365,7 +379,9 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   decided.push_back({term, now_, server.node().group(id)->term()});
   ++committed_;
   follow_committed(groups_[id], index, term);
-  check_durability(server, id, index, term);
+  if (!is_replaced(id)) {  // or else the nodes that acknowledged it may have dropped their logs
+    check_durability(server, id, index, term);
+  }
   std::erase_if(groups_[id].offers, [index](const Offer& offer) { return offer.index <= index; });
 }
 
@@ -433,7 +449,8 @@ void Watch::check_state(const Server& server, PartitionId id) {
   auto& log = logs_[{server.id(), id}];
   const auto& machine = *server.node().machine(id);
   const auto applied = machine.applied();
-  if (applied == log.applied) {
+  // A child is locked at its first index until it has its keys.
+  if (applied == log.applied || (applied == groups_[id].inherited && machine.is_locked())) {
     return;
   }
   if (applied < log.applied || applied > server.node().group(id)->commit()) {

@@ -64,11 +64,15 @@ class Watch {
   void started(const Server& server, Instant now);  // reads what its disk holds
   void turn(const Server& server, const node::Output& out, Instant now);
 
+  // watch_split.cc
+  // The first node has applied the table that replaces `parent`. It must not have had its turn yet.
+  void on_switch(PartitionId parent, PartitionRange children, const std::vector<NodeId>& voters);
+
   // watch_recovery.cc
   void on_restored(const Server& server);  // before the first start
   // Forgets the committed entries that the nodes in service lack. Returns when the first of them
   // was committed, for each partition that has any.
-  std::map<PartitionId, Instant> on_recovery();
+  std::map<PartitionId, Instant> on_recovery(const KeyspaceTable& table);
   // Of the keys, if a replica was seen in that state.
   std::optional<std::uint64_t> digest_at(PartitionId id, Index index, WallMs log_time) const;
   // Null unless a replica was seen there, and none was corrupted.
@@ -110,6 +114,7 @@ class Watch {
     Incarnation incarnation;
     Instant started;
     raft::Tombstone deleted;  // of its earlier replicas
+    bool awaits_child = false;  // of a child that the node may still store, and has not opened
     // After its last turn, in a run with placement.
     bool is_open = false;
     bool is_given_up = false;
@@ -146,9 +151,13 @@ class Watch {
     std::map<std::pair<Term, NodeId>, std::pair<Term, Index>> candidates;  // with their log ends
     std::set<NodeId> holders;
     std::vector<Offer> offers;  // of entries that are not decided
+    Index inherited;            // of a child: the parent's last applied entry
+    std::vector<PartitionId> children;  // of a parent, from the switch on
+    std::optional<Index> before_seal;   // the same, unless a recovery has lost its replicas
   };
 
   static bool on_disk(const store::Store& store, PartitionId id, Index index, Term term);
+  void check_alarms(const Server& server, const node::Output& out);
   void follow(const Server& server, const store::Operation& operation);
   void append(const Server& server, const store::AppendLog& append);
   void check_stamp(const Server& server, PartitionId id, const Entry& entry);
@@ -164,6 +173,15 @@ class Watch {
   void vote(PartitionId id, Term term, const Server& voter, NodeId candidate);
   Instant forget_lost_entries(PartitionId id);
 
+  // watch_split.cc
+  bool is_replaced(PartitionId id) { return !groups_[id].children.empty(); }
+  void check_seal(PartitionId parent, Index applied);
+  void check_stored(const Server& server, PartitionId parent, Index applied);
+  void begin_child(PartitionId parent, PartitionId child, const store::LogExtent& first);
+  void read_child(const Server& server, PartitionId id);
+  void check_split(const Server& server, PartitionId id);
+  void undo_switch(PartitionId parent);
+
   // watch_placement.cc
   void check_new_config(const Server& server, PartitionId id, const raft::Config& config);
   void check_vote_after_deletion(const Server& server, PartitionId id, const raft::Message& grant);
@@ -173,6 +191,7 @@ class Watch {
 
   const std::map<NodeId, std::unique_ptr<Server>>& servers_;
   std::set<PartitionId> partitions_;
+  std::set<PartitionId> children_;  // of those
   Fail fail_;
   Instant now_;
   Instant recovered_at_ = Instant::max();

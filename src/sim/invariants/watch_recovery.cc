@@ -14,13 +14,21 @@ void Watch::on_restored(const Server& server) {
   }
 }
 
-std::map<PartitionId, Instant> Watch::on_recovery() {
+std::map<PartitionId, Instant> Watch::on_recovery(const KeyspaceTable& table) {
   recovered_at_ = now_;
   std::map<PartitionId, Instant> since;
+  std::vector<PartitionId> restored_parents;
   for (const auto id : partitions_) {
+    if (table.successor_of(id) != nullptr) {
+      continue;  // the children have its data
+    }
     if (const auto first = forget_lost_entries(id); first != Instant::max()) {
       since[id] = first;
     }
+    is_replaced(id) ? restored_parents.push_back(id) : void();
+  }
+  for (const auto id : restored_parents) {
+    undo_switch(id);
   }
   return since;
 }
@@ -48,6 +56,7 @@ Instant Watch::forget_lost_entries(PartitionId id) {
     group.deciders.clear();
   }
   group.decided.resize(kept);
+  group.inherited = std::min(group.inherited, Index(kept));
   // The survivors may use terms, and even the partition's number, that only lost nodes have seen.
   std::erase_if(group.leaders,
                 [this](const auto& led) { return !servers_.at(led.second)->in_service(); });

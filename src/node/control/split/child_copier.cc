@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/mutant.h"
 #include "kv/machine/machine.h"
 #include "kv/storage/chunks.h"
 
@@ -13,7 +14,7 @@ ChildCopier::Pass ChildCopier::pass_of(ByteView key) {
 }
 
 void ChildCopier::mirror(std::shared_ptr<const store::Checkpoint> checkpoint, Index applied) {
-  checkpoint_ = std::move(checkpoint);
+  checkpoint_ = KVORUM_MUTANT(kSplitNoMirror) ? nullptr : std::move(checkpoint);
   checkpoint_pass_ = Pass::kKeys;
   next_operation_ = 0;
   applied_ = applied;

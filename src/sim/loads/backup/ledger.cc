@@ -97,9 +97,9 @@ Ledger::Contents Ledger::read(Caller& caller, NodeId node) const {
 
 void Ledger::check_entries(const std::set<std::string>& found, Instant start, Instant end,
                            const Loss& loss, const std::string& copy) const {
-  const auto locate = [this](const HistoryRecord& entry) {
-    return in_main_.contains(entry.key) ? in_main_.at(entry.key)
-                                        : cluster_.partition_of(kExtraKeyspace, entry.key);
+  const auto locate = [&](const HistoryRecord& entry) {
+    const auto* const keyspace = in_main_.contains(entry.key) ? "main" : kExtraKeyspace;
+    return loss.partition_of(cluster_.table(), keyspace, entry.key);
   };
   const auto entries = end < loss.at ? entries_ : loss.weaken(entries_, locate);
   const HistoryRecord* latest = nullptr;

@@ -64,6 +64,7 @@ void Features::run_early() {
   const auto is_due = [this] {
     return (cluster_.now() >= Instant(1ms * options_.lose_majority_ms) ||
             cluster_.watch().first_alarm()) &&
+           std::ranges::all_of(world_.loads(), &Load::allows_disaster) &&
            disaster_.choose_survivor();
   };
   if (options_.lose_majority_ms > 0 &&

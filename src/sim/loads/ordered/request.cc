@@ -36,7 +36,7 @@ bool may_flush(const Options& options) {
   const bool caches_in_main = options.placed != 0 && options.eviction > 0;
   return !copies_data(options) && !caches_in_main &&
          options.consumers + options.subscribers + options.cluster_clients +
-                 options.pipeline_clients ==
+                 options.pipeline_clients + options.split_clients ==
              0;
 }
 

@@ -341,6 +341,7 @@ void Workload::on_received(Client& client, ByteView bytes) {
 }
 
 void Workload::answered(Client& client, const wire::Reply& reply) {
+  reply.is_error() ? world_.call_loads(&Load::on_client_error, reply.text) : void();
   auto& first = client.waiting.front();
   if (const auto& ahead = first.open.request.ahead; first.answered_ahead < ahead.size()) {
     auto& record = first.open.request.record;
@@ -454,7 +455,9 @@ void Workload::report(Outcome& outcome) {
   }
   if (!evicts_any_key(options_)) {
     history_.insert(history_.end(), restored_reads_.begin(), restored_reads_.end());
-    const auto locate = [this](const auto& read) { return partition_in_main(options_, read.key); };
+    const auto locate = [this](const HistoryRecord& record) {
+      return world_.loss().partition_of(cluster_.table(), "main", record.key);
+    };
     std::ranges::move(world_.loss().weaken(std::move(history_), locate),
                       std::back_inserter(outcome.history));
   }
@@ -483,6 +486,8 @@ void Workload::lost(Client& client) {
     client.session = fresh_session();
   }
   if (waited) {
+    const std::string error = "UNKNOWN no reply";
+    world_.call_loads(&Load::on_client_error, error);
     pause(client);
   }
 }

@@ -101,8 +101,9 @@ void QueueLoad::send_next(Client& client) {
   client.record.node = client.node.value();
   client.record.start_ns = cluster_.now().time_since_epoch().count();
   client.request = next_request(client);
-  const bool impatient = !stopping_ && client.random.chance(1, 20);
-  const Duration timeout = impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout;
+  client.is_impatient = !stopping_ && client.random.chance(1, 20);
+  const auto timeout =
+      client.is_impatient ? draw_exponential(client.random, 2ms) : Caller::kNoTimeout;
   if (options_.pipelined_pops > 0 && client.task == Task::kConsume && !client.creates_group &&
       queue_of(client.number + 1).kind != JobQueue::Kind::kStreamGroup &&
       client.random.below(100) < bound_of(options_.pipelined_pops)) {
@@ -158,6 +159,9 @@ JobQueue::Args QueueLoad::next_request(Client& client) {
 bool QueueLoad::accept(Client& client, const wire::Reply& reply) {
   const bool ok = !reply.is_error();
   const auto error = ok ? "" : reply.text;
+  if (!ok && !client.is_impatient) {
+    world_.call_loads(&Load::on_client_error, reply.text);
+  }
   const auto code = error.substr(0, error.find(' '));
   const auto jobs = ok ? jobs_in(reply) : std::vector<std::string>();
   const bool dequeues =

@@ -33,6 +33,7 @@ class QueueLoad final : public Load {
     Task task = Task::kProduce;
     Prng random;
     bool creates_group = false;  // before it continues its task
+    bool is_impatient = false;   // it gives up its latest request early
     std::uint64_t conn = 0;
     NodeId node = {};
     JobQueue::Args request = {};  // the latest one
