@@ -21,7 +21,7 @@ const nameOf = ({ keyspace, key }) => `the key ${shortName(key)} in ${keyspace}`
 // of the replicas may still have a deleted key.
 /** @type {(replicas: Replica[]) => Record<string, string>} */
 function conditionOf(replicas) {
-  const absent = replicas.filter(({ versions }) => versions?.length === 0);
+  const absent = replicas.filter(({ versions }) => versions?.every(({ deleted }) => deleted));
   const versions = replicas.flatMap((one) => one.versions ?? []).map((one) => BigInt(one.version));
   return 2 * absent.length > replicas.length ? { "If-None-Match": "*" }
     : { "If-Match": `"${versions.reduce((a, b) => (a > b ? a : b))}"` };
