@@ -52,6 +52,8 @@ class Console(ConsoleTest):
     def test_writes_on_both_sides_of_a_cut_become_siblings_and_converge(self):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "carts", "leaderless", "conflict=siblings")
         self.open()
+        wait_for(lambda: "state=unknown" not in self.cluster.ask(1, "INFO", "staleness"),
+                 "the first measurement")
         self.diverge("carts")
         self.expect("#vectors tbody tr", "node 1up to [0-9]+none.*concurrent with 2, 3",
                     *["noneup to [0-9]+.*concurrent with 1"] * 2)
