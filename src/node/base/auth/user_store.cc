@@ -27,8 +27,7 @@ constexpr ByteView kSettingNotInForce =
     "elsewhere and stays: put that one in the configuration";
 constexpr ByteView kSettingConflicts =
     "requirepass in this node's configuration is not the cluster's password, and a node that is "
-    "new "
-    "or has missed a password change cannot replace it: put the cluster's password in the "
+    "new or has missed a password change cannot replace it: put the cluster's password in the "
     "configuration";
 
 }  // namespace
