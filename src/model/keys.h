@@ -58,8 +58,14 @@ inline std::int64_t reach_of(const Keyspace& keyspace, std::uint64_t draw) {
 inline std::uint32_t partitions_in_reach(const Command& command) {
   return static_cast<std::uint32_t>(command.number2 >> 32 & 0xffff);
 }
+inline PartitionId first_in_reach(const Command& command) {
+  return PartitionId(static_cast<std::uint32_t>(command.number2));
+}
+inline std::uint64_t draw_in_reach(const Command& command) {
+  return static_cast<std::uint64_t>(command.number2) >> 48;
+}
 inline bool reaches(const Command& command, PartitionId here, Slot slot) {
-  const PartitionId first(static_cast<std::uint32_t>(command.number2));
+  const auto first = first_in_reach(command);
   const auto partitions = partitions_in_reach(command);
   return partitions <= 1 || partition_at(first, partitions, slot) == here;
 }

@@ -154,6 +154,11 @@ struct KeyspaceTable {
   bool is_reserved(PartitionId id) const;
   // The keyspace in which a split has replaced that partition, or null.
   const Keyspace* successor_of(PartitionId parent) const;
+  // That partition, or after a split its descendant with this slot.
+  PartitionId owner_of(PartitionId partition, Slot slot) const {
+    const auto* const successor = successor_of(partition);
+    return successor != nullptr ? successor->partition_of(slot) : partition;
+  }
   // Gives it its partitions. Unless it has an unused number, it gets the one in its name if that is
   // free, or else the next one.
   Keyspace& add(Keyspace keyspace);

@@ -3,6 +3,8 @@
 #include <cstdint>
 
 #include "base/checksum.h"
+#include "base/codec.h"
+#include "base/mutant.h"
 #include "commands/arguments.h"
 #include "kv/commands/opcodes.h"
 #include "kv/machine/evaluation/effects.h"
@@ -12,6 +14,13 @@
 #include "node/base/session/transaction.h"
 
 namespace kvorum::node {
+namespace {
+
+bool names_parents(const Keyspace& keyspace, const Command& command) {
+  return finds_keys(command) && keyspace.had(first_in_reach(command));
+}
+
+}  // namespace
 
 Result<KeySpread> spread_of(const Keyspace& keyspace, const Command& command) {
   if (command.op == Op::kScan) {
@@ -50,6 +59,28 @@ bool is_keyless_script(const Command& command) {
                                    !kv::any_command(command, [](const Command& part) {
                                      return slot_filter_of(part).has_value();
                                    });
+}
+
+bool has_former_layout(const Keyspace& keyspace, const Command& command) {
+  return !keyspace.former_layouts.empty() && !KVORUM_MUTANT(kSplitFormerLayout) &&
+         kv::any_command(command, [&](const Command& one) { return names_parents(keyspace, one); });
+}
+
+Bytes in_present_layout(const Keyspace& keyspace, ByteView commands) {
+  Bytes out;
+  Command command;
+  for (Reader reader(commands); !reader.rest().empty() && decode(reader, command);) {
+    Bytes nested;
+    if (is_once(command.op) || is_transaction(command.op)) {
+      auto& argument = command.args[is_once(command.op) ? 0 : 1];
+      nested = in_present_layout(keyspace, argument);
+      argument = nested;
+    } else if (names_parents(keyspace, command)) {
+      command.number2 = reach_of(keyspace, draw_in_reach(command));
+    }
+    encode(command, out);
+  }
+  return out;
 }
 
 }  // namespace kvorum::node

@@ -28,4 +28,10 @@ inline bool covers_everything(Op op) {
 // watch any key. On the Cluster port, the script starts in the first partition of its master.
 bool is_keyless_script(const Command& command);
 
+// Scripts and SORT carry the layout of their keyspace (reach_of()). Whether the command, or one
+// inside it, has a layout that a split has replaced.
+bool has_former_layout(const Keyspace& keyspace, const Command& command);
+// The encoded commands with the keyspace's present layout.
+Bytes in_present_layout(const Keyspace& keyspace, ByteView commands);
+
 }  // namespace kvorum::node

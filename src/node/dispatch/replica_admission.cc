@@ -37,7 +37,8 @@ void ReplicaAdmission::mark_if_large(Command& command, const Request& request) {
 
 Result<RequestPtr> ReplicaAdmission::readmit(const Session& session, const Request& old) const {
   Command command;
-  auto routed = deps_.router.route_again(session, old, command);
+  Bytes buffer;
+  auto routed = deps_.router.route_again(session, old, command, buffer);
   if (routed && *routed != nullptr) {
     auto& request = **routed;
     if (old.may_redirect) {

@@ -64,9 +64,9 @@ class Router {
   Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
                               const Command& command, bool with_receipt) const;
   // Replaces a request that was redirected, or whose replica has left, and decodes its `command`.
-  // Returns null if the request stays.
-  Result<RequestPtr> route_again(const Session& session, const Request& old,
-                                 Command& command) const;
+  // That may borrow from `buffer`. Returns null if the request stays.
+  Result<RequestPtr> route_again(const Session& session, const Request& old, Command& command,
+                                 Bytes& buffer) const;
   // For a command whose partition and level are decided, in this node's replica.
   Result<RequestPtr> route_here(const Session& session, const Command& command, Terms terms) const;
   // Refuses a command between MULTI and EXEC that has to go to another node.
@@ -102,6 +102,9 @@ class Router {
   // For a command whose partition and level are decided. It is never redirected.
   Result<RequestPtr> route_in(const Session& session, const Keyspace& keyspace,
                               const Command& command, const Terms& terms) const;
+  // For a command that was routed to a partition which a split has replaced.
+  Result<RequestPtr> route_to_children(const Session& session, const Keyspace& keyspace,
+                                       Command& command, Terms terms) const;
   // For a script on the Cluster port whose first key has turned out to be in that slot.
   Result<RequestPtr> route_to_owner(const Session& session, const Keyspace& keyspace,
                                     const Command& script, const Terms& terms, Slot slot) const;

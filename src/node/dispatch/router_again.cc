@@ -9,8 +9,21 @@
 
 namespace kvorum::node {
 
-Result<RequestPtr> Router::route_again(const Session& session, const Request& old,
-                                       Command& command) const {
+Result<RequestPtr> Router::route_again(const Session& session, const Request& old, Command& command,
+                                       Bytes& buffer) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  auto terms = static_cast<const DataRequest&>(old).terms();
+  if (keyspace != nullptr && keyspace->had(terms.partition)) {
+    command = decoded(old.saved_command);
+    if (has_former_layout(*keyspace, command)) {
+      buffer = in_present_layout(*keyspace, old.saved_command);
+      command = decoded(buffer);
+    }
+    return route_to_children(session, *keyspace, command, terms);
+  }
+  if (old.kind == Request::Kind::kUnrouted) {
+    return std::unexpected(deps_.keyspaces.missing());
+  }
   const bool on_cluster_port = session.door == Door::kCluster;
   if (on_cluster_port && !(old.may_redirect && old.redirect)) {  // the client chooses the node
     if (!old.redirect) {
@@ -19,8 +32,6 @@ Result<RequestPtr> Router::route_again(const Session& session, const Request& ol
     const auto owner = deps_.port.check_owner(session, *old.redirect);
     return std::unexpected(owner ? no_owner() : owner.error());
   }
-  const auto* keyspace = deps_.keyspaces.of(session);
-  auto terms = static_cast<const DataRequest&>(old).terms();
   if (keyspace == nullptr || !keyspace->has(terms.partition)) {
     return std::unexpected(deps_.keyspaces.missing());
   }
@@ -38,6 +49,24 @@ Result<RequestPtr> Router::route_again(const Session& session, const Request& ol
   Route route;
   return choose(session, *keyspace, command, route).and_then([&] {
     return make(session, *keyspace, command, terms, route);
+  });
+}
+
+Result<RequestPtr> Router::route_to_children(const Session& session, const Keyspace& keyspace,
+                                             Command& command, Terms terms) const {
+  // A logged refusal names no key, so it could miss the child that has the other attempts.
+  if (is_once(command.op) && decoded(command.args[0]).op == Op::kRefuse) {
+    return std::unexpected(interrupted_by_split(false));
+  }
+  if (is_keyless_script(command)) {
+    command.flags |= kMayRedirect;
+  }
+  Route route;
+  return choose(session, keyspace, command, route).and_then([&]() -> Result<RequestPtr> {
+    if (route.destination == Destination::kNowhere) {
+      return deps_.port.make_empty_result(command.op, terms.with_receipt);
+    }
+    return make(session, keyspace, command, terms, route);
   });
 }
 

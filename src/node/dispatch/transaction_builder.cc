@@ -322,12 +322,20 @@ void TransactionBuilder::abort_in_new_keyspaces(const Sessions& sessions,
   for (const auto& [id, session] : sessions) {
     const auto* const user = session->login.user;
     const auto* const keyspace = session->transaction.count > 0 ? keyspaces_.of(*session) : nullptr;
-    if (keyspace == nullptr || keyspace->first_partition < first_new) {
+    if (keyspace == nullptr) {
+      continue;
+    }
+    auto& transaction = session->transaction;
+    if (keyspace->original_partition() < first_new) {
+      if (has_former_layout(*keyspace, queued_commands(transaction))) {
+        const auto commands = in_present_layout(*keyspace, transaction.commands);
+        transaction.commands = commands;  // a copy keeps the reserved capacity
+      }
       continue;
     }
     if ((user != nullptr && user->has_database_rules()) || keyspace->leaderless() ||
-        (carries_layout(session->transaction) && !KVORUM_MUTANT(kQueuedLayout))) {
-      session->transaction.refuse();
+        (carries_layout(transaction) && !KVORUM_MUTANT(kQueuedLayout))) {
+      transaction.refuse();
     }
   }
 }

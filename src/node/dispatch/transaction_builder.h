@@ -48,7 +48,7 @@ class TransactionBuilder {
   void release() { std::exchange(executed_, {}); }
   // A keyspace can take the number of a dropped one. Aborts the transactions whose queued commands
   // were checked against the old one, or carry its layout. The partitions of the new keyspaces
-  // begin at `first_new`.
+  // begin at `first_new`. After a split, the queued commands get the new layout instead.
   void abort_in_new_keyspaces(const Sessions& sessions, PartitionId first_new) const;
 
  private:

@@ -53,6 +53,51 @@ class CommandGate::HeldCommand final : public Request {
   std::function<bool()> is_closed_;
 };
 
+class CommandGate::Barrier final : public Request {
+ public:
+  explicit Barrier(CommandGate& gate) : Request(Kind::kGate), gate_(gate) {
+    timeout = gate.runtime_.options().request_timeout;
+  }
+
+  bool ready(Session& session) override {
+    if (has_timed_out_ || !gate_.is_closed_()) {
+      return true;
+    }
+    gate_.waiting_.insert(session.id);
+    return false;
+  }
+  std::optional<Error> cancel(Session&) override {
+    has_timed_out_ = true;
+    return std::nullopt;
+  }
+  void reply(Session&) override {}
+
+ private:
+  CommandGate& gate_;
+  bool has_timed_out_ = false;
+};
+
+bool CommandGate::is_barrier(const Pending& pending) {
+  return pending.request->kind == Request::Kind::kGate &&
+         dynamic_cast<const Barrier*>(pending.request.get()) != nullptr;
+}
+
+void CommandGate::insert_barrier(Session& session,
+                                 const std::function<bool(const Pending&)>& matches) {
+  auto& queue = session.queue;
+  std::size_t at = 0;  // another gate must stay directly ahead of its request
+  for (std::size_t i = 0; i < queue.size() && !is_barrier(queue[i]); ++i) {
+    if (queue[i].request->kind == Request::Kind::kGate) {
+      continue;
+    }
+    if (at >= session.started && matches(queue[i])) {
+      queue.insert(queue.nth(at), {std::make_unique<Barrier>(*this), runtime_.now().mono});
+      return;
+    }
+    at = i + 1;
+  }
+}
+
 RequestPtr CommandGate::hold(Args args, std::function<Error()> on_timeout,
                              std::function<bool()> is_closed) {
   return std::make_unique<HeldCommand>(*this, args, std::move(on_timeout), std::move(is_closed));

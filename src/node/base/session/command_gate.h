@@ -32,12 +32,17 @@ class CommandGate {
   // `on_timeout` and `is_closed` replace the gate's error and condition for this command.
   RequestPtr hold(Args args, std::function<Error()> on_timeout = {},
                   std::function<bool()> is_closed = {});
+  // For requests that are routed already: makes the first one that matches and has not started wait
+  // for the gate's own condition, and with it all later ones, at most for the request timeout.
+  void insert_barrier(Session& session, const std::function<bool(const Pending&)>& matches);
+  static bool is_barrier(const Pending& pending);
   // Call it whenever the condition may have ended.
   void wake_if_open();
   // Has every command check its condition again.
   void wake_all();
 
  private:
+  class Barrier;
   class HeldCommand;
 
   Runtime& runtime_;

@@ -27,6 +27,8 @@ class LaneOutlet {
   virtual bool has_room() = 0;
   virtual bool has_memory(std::size_t reply_bytes) = 0;
   virtual void on_finished(const Request& request) = 0;
+  // In its place, for a request that had no effect when a split replaced the lane's partition.
+  virtual void on_returned(Bytes command) = 0;
 };
 
 // The node of a forwarded blocking command's client, as the command's waiter sees it. The lane is

@@ -131,7 +131,7 @@ void Pipeline::pop(Session& session) {
 
 // A request without a command is a protocol error, or comes to enqueue() again.
 void Pipeline::refuse_abandoned(Pending& pending) {
-  if (pending.row != nullptr) {
+  if (pending.row != nullptr && !pending.has_run) {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(behind_timeout()));
   }
 }
@@ -188,7 +188,8 @@ void Pipeline::cancel_overdue() {
 
 void Pipeline::close_with(Session& session, const Error& error) {
   for (auto i = session.started; i < session.queue.size(); ++i) {
-    if (auto& pending = session.queue[i]; pending.request->kind != Request::Kind::kGate) {
+    if (auto& pending = session.queue[i];
+        pending.request->kind != Request::Kind::kGate && !pending.has_run) {
       pending.request = std::make_unique<Refusal>(sessions_, pending.failure(error));
     }
   }
@@ -200,7 +201,8 @@ void Pipeline::close_with(Session& session, const Error& error) {
 void Pipeline::on_keyspace_dropped(Session& session) {
   finish_streaming(session);
   for (auto& pending : session.queue) {
-    if (auto error = pending.request->on_keyspace_dropped(session, pending.started)) {
+    if (auto error =
+            pending.request->on_keyspace_dropped(session, pending.started || pending.has_run)) {
       pending.request = std::make_unique<Refusal>(sessions_, pending.failure(*error));
     }
   }
@@ -313,7 +315,8 @@ void Pipeline::reroute(Session& session, Pending& pending) {
   } else {
     pending.request = std::make_unique<Refusal>(sessions_, pending.failure(next.error()));
     session.blocked_before = {};
-    if (pending.row != nullptr && pending.row->op == Op::kWatch) {
+    if (pending.row != nullptr && pending.row->op == Op::kWatch &&
+        next.error().code != ErrorCode::kMoved) {
       sessions_.cut(session);  // the EXEC behind it would run unguarded
     }
   }

@@ -58,6 +58,12 @@ class Pipeline {
   // Refuses the requests that have not started, and closes the connection after the rest.
   void close_with(Session& session, const Error& error);
   void on_keyspace_dropped(Session& session);
+  // Leaves no request that refers to a parent of a finished split. A lane answers or returns all of
+  // its calls, so call it for a connection's lanes first.
+  using UsesParent = std::function<bool(const Request&)>;
+  void on_split(Session& session, const UsesParent& uses_parent);
+  // Routes what on_split() has left. Otherwise, each request is routed when it is first.
+  void route_unrouted(Session& session);
   // Replaces a request of an ordered keyspace that has not started, or has Request::redirect.
   void reroute(Session& session, Pending& pending);
 
@@ -74,6 +80,8 @@ class Pipeline {
   void refuse_abandoned(Pending& pending);
   void redirect_first(Session& session);
   bool is_first_ready(Session& session);
+  void replace_requests(Session& session, const UsesParent& uses_parent);
+  void empty_lane(Session& lane);
 
   bool is_overdue(const Session& session) const;
   void readmit_deferred(Session& session);

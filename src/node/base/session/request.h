@@ -52,10 +52,16 @@ class Request {
     kForwardedBlocking,
     kForwarded,
     kLeaderless,
-    kGate,  // has no reply
+    kGate,      // has no reply
+    kUnrouted,  // a split has replaced its partition
     kMetadataChange
   };
   enum class Access : std::uint8_t { kNone, kRead, kWrite };
+  enum class AfterSplit : std::uint8_t {
+    kStays,       // it needs no partition any more
+    kNeedsRoute,  // it had no effect, is a DataRequest, and has `saved_command`
+    kUnknown,     // it may have taken effect, and is never sent again
+  };
   // The keys that it reads, if client-side caching or key-miss events need them.
   struct Reads {
     Bytes keys;  // packed
@@ -96,6 +102,10 @@ class Request {
   virtual std::optional<Error> on_keyspace_dropped(Session&, bool /*started*/) {
     return std::nullopt;
   }
+  // These two are for a request whose partition a split has replaced, and is about to be closed.
+  // The first is true if only reply() is left to do, and that needs the partition.
+  virtual bool must_reply_before_split(const Session&) const { return false; }
+  virtual AfterSplit on_split(Session&, bool /*started*/) { return AfterSplit::kStays; }
   // Whether it refers to this node's replica of the partition, which then cannot be deleted.
   virtual bool uses(PartitionId) const { return false; }
   // Whether a part of a long reply has been written.
@@ -181,6 +191,15 @@ inline Error unknown_outcome(const Error& cause) {
                          to_string(cause)};
 }
 
+// For a request that cannot be routed again after the switch.
+inline Error interrupted_by_split(bool may_have_written) {
+  return may_have_written
+             ? Error{ErrorCode::kUnknown, "the keyspace was split while the write was in progress"}
+             : Error{ErrorCode::kTimeout,
+                     "the keyspace was split while the command was in progress; "
+                     "nothing was done"};
+}
+
 // A slot of the queue. The started ones are always at the front.
 struct Pending {
   // What must not be repeated when a command that was held is dispatched again.
@@ -200,6 +219,7 @@ struct Pending {
   const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
   bool rejected = false;             // before it could run
   bool is_once = false;              // a numbered KV.ONCE write
+  bool has_run = false;              // before a split, and waits only for its turn to reply
   Accounted accounted = {};
   std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
   // Of a SUBSCRIBE, also while it is deferred.

@@ -1,6 +1,7 @@
 #include "node/base/session/sessions.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -95,6 +96,19 @@ std::vector<Session*> Sessions::select_with_hosted(
       found.push_back(lane);
     }
   }
+  return found;
+}
+
+std::vector<Session*> Sessions::select_with_lanes(
+    const std::function<bool(const Session&)>& matches) const {
+  std::vector<Session*> found;
+  for (const auto& [id, lane] : lanes_) {
+    if (matches(*lane)) {
+      found.push_back(lane.get());
+    }
+  }
+  std::ranges::sort(found, {}, &Session::id);
+  std::ranges::copy(select(matches), std::back_inserter(found));
   return found;
 }
 

@@ -51,6 +51,8 @@ class Sessions {
   std::vector<Session*> select(const std::function<bool(const Session&)>& matches) const;
   std::vector<Session*> select_with_hosted(
       const std::function<bool(const Session&)>& matches) const;
+  // The same with all lanes, which come first.
+  std::vector<Session*> select_with_lanes(const std::function<bool(const Session&)>& matches) const;
   bool idle() const;
   // Call it when a request enters the session's empty queue.
   void on_queued(const Session& session) { queued_.insert(session.id); }

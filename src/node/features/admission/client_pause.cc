@@ -35,12 +35,14 @@ void ClientPause::begin(Args args, ReplyWriter& reply) {
   const auto until = runtime_.now().mono + std::min(std::chrono::milliseconds(*ms), kLongestPause);
   all_ = all_ || all;
   until_.set(is_on() ? std::max<Instant>(until_.at(), until) : until);
+  may_hold_ = true;
   reply.status("OK");
 }
 
 void ClientPause::end() {
   until_.cancel();
   all_ = false;
+  may_hold_ = hold_ != nullptr;
   gate_.wake_if_open();
 }
 
@@ -62,7 +64,8 @@ bool ClientPause::may_write(const Session& session, const CommandSpec& spec, Arg
 }
 
 RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, Args args) {
-  if (!may_write(session, spec, args) && (!all_ || is_exempt_from_pause(spec, args))) {
+  if (!is_on() ||
+      (!may_write(session, spec, args) && (!all_ || is_exempt_from_pause(spec, args)))) {
     return nullptr;
   }
   return gate_.hold(args);

@@ -1,7 +1,11 @@
 // CLIENT PAUSE and UNPAUSE: hold back the commands of this node's clients.
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "commands/arguments.h"
+#include "commands/prefixes.h"
 #include "model/reply.h"
 #include "node/base/runtime.h"
 #include "node/base/session/command_gate.h"
@@ -23,8 +27,19 @@ class ClientPause {
   void end();
 
   bool is_on() const { return until_.is_set(); }
-  // During a pause: the request that holds the command, or null if it may proceed.
+  // The request that holds the command, or null if it may proceed.
   RequestPtr admit(const Session& session, const CommandSpec& spec, Args args);
+
+  // A split holds commands at the same point, so that the fast path tests only one flag for both.
+  using Hold = std::function<RequestPtr(const Session&, const Invocation&)>;
+  void set_hold(Hold hold) {
+    hold_ = std::move(hold);
+    may_hold_ = is_on() || hold_ != nullptr;
+  }
+  bool may_hold() const { return may_hold_; }
+  RequestPtr ask_hold(const Session& session, const Invocation& call) const {
+    return hold_ != nullptr ? hold_(session, call) : nullptr;
+  }
 
  private:
   bool may_write(const Session& session, const CommandSpec& spec, Args args) const;
@@ -33,6 +48,8 @@ class ClientPause {
   const Partitions& partitions_;
   Timer until_{runtime_.timers(), [this] { end(); }};
   bool all_ = false;
+  bool may_hold_ = false;
+  Hold hold_;
   CommandGate gate_;
 };
 

@@ -253,6 +253,37 @@ std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool
                               "the keyspace was dropped while the command was in progress"};
 }
 
+bool BlockingRequest::must_reply_before_split(const Session& session) const {
+  if (successor_ != nullptr) {
+    return successor_->is_streaming();
+  }
+  const auto& error = waiter_->error;
+  return waiter_->has_result() && !waiter_->may_read && !closes_connection(session, *waiter_) &&
+         (!error || error->code != ErrorCode::kMoved);
+}
+
+Request::AfterSplit BlockingRequest::on_split(Session& session, bool started) {
+  if (!started || closes_) {
+    return started ? AfterSplit::kStays : AfterSplit::kNeedsRoute;
+  }
+  if (successor_ != nullptr) {  // a read, whose stream IDs are resolved
+    const auto outcome = successor_->on_split(session, started);
+    saved_command = std::move(successor_->saved_command);
+    return outcome;
+  }
+  const bool may_have_popped =
+      waiter_->phase == Waiter::Phase::kPopping
+          ? waiter_->deferred_bytes == 0
+          : waiter_->applied || (waiter_->error && waiter_->error->code == ErrorCode::kUnknown);
+  if (!may_have_popped) {
+    start_redirect(session);
+    return AfterSplit::kNeedsRoute;
+  }
+  session.discount_wait(deps_.runtime.now().mono);
+  deps_.waiters.release(*std::exchange(waiter_, nullptr), false);
+  return AfterSplit::kUnknown;
+}
+
 bool BlockingRequest::is_blocked() const {
   return waiter_ != nullptr && waiter_->phase == Waiter::Phase::kBlocked;
 }

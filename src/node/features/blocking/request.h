@@ -54,6 +54,8 @@ class BlockingRequest final : public DataRequest {
   std::size_t held_bytes() const override;
   void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  bool must_reply_before_split(const Session& session) const override;
+  AfterSplit on_split(Session& session, bool started) override;
   bool is_blocked() const override;
   bool unblock(const std::optional<Error>& error) override;
   bool needs_new_route() const override { return !target_.serves(); }

@@ -107,7 +107,7 @@ bool Waiters::may_extend(const Waiter& waiter) const {
   return waiter.phase == Waiter::Phase::kPopping && waiter.barrier == 0 && !waiter.missed_at &&
          !waiter.source && !waiter.error && !stopping_ && waiter.deferred_bytes == 0 &&
          waiter.seals == outbox.seals() && waiter.open_commands == outbox.open_commands() &&
-         waiter.command->pop_form() && !is_paused_(waiter.partition);
+         waiter.command->pop_form() && !is_paused_(waiter.partition) && !is_held_(waiter.partition);
 }
 
 std::size_t Waiters::count_pops(Partition& replica, const Demand& demand,
@@ -136,7 +136,7 @@ Waiter& Waiters::extend(Waiter& ahead, std::unique_ptr<BlockingCommand> command)
 void Waiters::wait_again(Waiter& waiter) {
   waiter.is_pipelined = false;
   for (const auto& command : std::exchange(waiter.earlier_put_backs, {})) {
-    waiter.replica->outbox().push(decoded(command), ConnId());
+    waiter.replica->outbox().push(decoded(command), kPutBackOwner);
   }
   enqueue(waiter);
   std::exchange(waiter.follows_pop, false) && !stopping_ ? confirm(waiter) : block(waiter);
@@ -313,8 +313,8 @@ void Waiters::block(Waiter& waiter) {
   if (waiter.origin != nullptr) {
     waiter.origin->on_blocked(waiter.command->command());
   }
-  stopping_ ? close(waiter)
-            : enter(waiter, Waiter::Phase::kBlocked, std::min(retry_at, waiter.deadline));
+  const auto timer = waiter.is_held ? Instant::max() : std::min(retry_at, waiter.deadline);
+  stopping_ ? close(waiter) : enter(waiter, Waiter::Phase::kBlocked, timer);
 }
 
 void Waiters::close(Waiter& waiter) {
@@ -328,7 +328,7 @@ void Waiters::close(Waiter& waiter) {
 
 void Waiters::on_grant(Waiter& waiter, std::size_t source) {
   if (!waiter.is_waiting() || waiter.phase == Waiter::Phase::kAsking || stopping_ ||
-      waiter.is_paused || source >= waiter.command->demand().sources.size()) {
+      waiter.is_paused || waiter.is_held || source >= waiter.command->demand().sources.size()) {
     return;
   }
   if (const auto allowed = authorize(waiter); !allowed) {
@@ -357,6 +357,9 @@ Result<void> Waiters::authorize(const Waiter& waiter) const {
 }
 
 void Waiters::request_pop(Waiter& waiter, std::optional<std::size_t> source) {
+  if (hold(waiter)) {
+    return;
+  }
   waiter.source = source;
   if (waiter.origin == nullptr || KVORUM_MUTANT(kUnconfirmedPop)) {
     return pop(waiter);
@@ -368,6 +371,9 @@ void Waiters::request_pop(Waiter& waiter, std::optional<std::size_t> source) {
 void Waiters::pop(Waiter& waiter) {
   CHECK(waiter.is_waiting() && waiter.reply.empty(),
         "a second pop would lose the first one's elements");
+  if (hold(waiter)) {
+    return;
+  }
   waiter.is_paused = !waiter.is_pipelined && is_paused_(waiter.partition);
   if (waiter.is_paused) {
     deps_.scheduler.remove(waiter.partition, waiter.id);
@@ -384,7 +390,7 @@ void Waiters::pop(Waiter& waiter) {
 }
 
 void Waiters::resume_pop(Waiter& waiter) {
-  if (waiter.deferred_bytes == 0) {
+  if (waiter.deferred_bytes == 0 || is_held_(waiter.partition)) {
     return;
   }
   auto& turns = waiter.replica->reply_turns();
@@ -528,7 +534,7 @@ void Waiters::put_back(Waiter& waiter) {
   }
   for (const auto& command : commands) {
     const bool last = &command == &commands.back();
-    partition->outbox().push(decoded(command), last ? outbox_owner(waiter) : ConnId());
+    partition->outbox().push(decoded(command), last ? outbox_owner(waiter) : kPutBackOwner);
   }
   enter(waiter, Waiter::Phase::kPuttingBack, request_deadline());
 }

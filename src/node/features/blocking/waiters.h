@@ -67,6 +67,7 @@ struct Waiter {
   Index missed_at;            // of its last pop that found nothing
   bool is_suspended = false;  // out of the leader's queue, because its origin is silent
   bool is_paused = false;     // the same, because a job's outcome could not be stored
+  bool is_held = false;       // by a split, when it was about to pop
   std::optional<std::size_t> source;  // that its next pop is restricted to
 
   // Of a pop with a large reply, in Phase::kPopping and while it has `conn`.
@@ -114,6 +115,12 @@ class Waiters final : public WriteListener {
     is_paused_ = std::move(is_paused);
   }
 
+  // While that is true, no pop of the partition is sent. Call resume_held() afterwards.
+  void hold_while(std::function<bool(PartitionId)> is_held) { is_held_ = std::move(is_held); }
+  void resume_held();
+  // Whether the command of that owner in an outbox puts elements back.
+  bool is_put_back(ConnId owner) const;
+
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,
                 Duration blocked_before, WaitOrigin* origin);
@@ -159,6 +166,8 @@ class Waiters final : public WriteListener {
   Result<void> authorize(const Waiter& waiter) const;
   // Pops at once, or when the origin confirms. Without a source, the whole command runs.
   void request_pop(Waiter& waiter, std::optional<std::size_t> source = std::nullopt);
+  // Returns whether a split holds the pop (waiters_hold.cc).
+  bool hold(Waiter& waiter);
   void pop(Waiter& waiter);
   void send_pop(Waiter& waiter, const Command& command);
   // Returns whether the pop was never sent, and now never will be.
@@ -189,6 +198,7 @@ class Waiters final : public WriteListener {
 
   Deps deps_;
   std::function<bool(PartitionId)> is_paused_ = [](PartitionId) { return false; };
+  std::function<bool(PartitionId)> is_held_ = [](PartitionId) { return false; };
   WaiterId next_id_ = 1;
   // One for each blocked connection, and for each pop that is not delivered yet.
   std::map<WaiterId, Waiter> waiters_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <span>
@@ -36,6 +37,8 @@ class Evictor final : public KeyObserver {
 
   explicit Evictor(const Deps& deps) : deps_(deps), sampler_(deps.runtime, deps.access) {}
 
+  // While that is true of a partition, its pool evicts only if writes may be waiting for room.
+  void hold_while(std::function<bool(PartitionId)> is_held) { is_held_ = std::move(is_held); }
   // Must follow MemoryLimit::configure().
   void configure();
   // For the limit for keys: begins a batch that frees so much key memory in this node's replicas of
@@ -75,6 +78,7 @@ class Evictor final : public KeyObserver {
   void propose_slice(const MemoryPool& pool, std::span<Partition* const> from, Batch& batch) const;
 
   Deps deps_;
+  std::function<bool(PartitionId)> is_held_ = [](PartitionId) { return false; };
   VictimSampler sampler_;
   std::map<PoolId, PoolState> pools_;  // those with a limit and a policy
   std::map<KeyspaceId, Batch> key_batches_;

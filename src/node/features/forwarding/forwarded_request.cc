@@ -65,6 +65,7 @@ ForwardedRequest::ForwardedRequest(const Deps& deps, const Terms& terms, Request
       op_(Op::kNoop),
       form_(Form::kLocal),
       has_partition_scope_(true),
+      lane_adds_receipt_(terms.with_receipt),
       routed_(std::move(routed)) {
   terms_.with_receipt = false;                 // the lane's reply includes it
   saved_command.swap(routed_->saved_command);  // a long one is never encoded twice
@@ -134,6 +135,9 @@ bool ForwardedRequest::follows_other_partition(const Session& session) const {
 }
 
 Result<void> ForwardedRequest::start(Session& session, const Command& command) {
+  if (!calls_.empty()) [[unlikely]] {  // Pending::has_run
+    return {};
+  }
   auto& pending = session.queue[session.started - 1];
   form_ == Form::kLocal ? submit_local(session, pending, command)
                         : submit_remote(session, pending, command);
@@ -166,7 +170,11 @@ void ForwardedRequest::submit_local(Session& session, Pending& pending, const Co
 void ForwardedRequest::submit_remote(Session& session, Pending& pending, const Command& command) {
   if (form_ == Form::kByKeys || form_ == Form::kEverywhere) {
     divide(session, command, pending.charge);
-    Bytes().swap(saved_command);
+    if (!deps_.cluster.keyspaces.of(session)->split) {  // else on_split() may need it
+      Bytes().swap(saved_command);
+    } else if (saved_command.empty()) {
+      encode(command, saved_command);
+    }
   } else {
     auto& call = calls_.emplace_back();
     call.partition = terms_.partition;
@@ -446,6 +454,38 @@ std::optional<Error> ForwardedRequest::on_keyspace_dropped(Session& session, boo
     Watches::abort_exec(session, decoded(saved_command).args[0], terms_.partition);
   }
   return deps_.cluster.keyspaces.missing();
+}
+
+Request::AfterSplit ForwardedRequest::on_split(Session&, bool) {
+  const auto is_returned = [](const LaneCall& call) {
+    return call.result.type == ReplyHead::Type::kReturned;
+  };
+  if (!calls_.empty()) {
+    const bool is_divided = form_ == Form::kByKeys || form_ == Form::kEverywhere;
+    const bool repeats = access == Access::kWrite ? std::ranges::all_of(calls_, is_returned)
+                                                  : std::ranges::any_of(calls_, is_returned);
+    if (!repeats || !reply_.empty() || (is_divided && saved_command.empty()) ||
+        !std::ranges::all_of(calls_, &LaneCall::is_done)) {
+      return AfterSplit::kStays;
+    }
+    if (!is_divided) {
+      saved_command = std::move(calls_.front().command);
+    }
+    for (const auto& call : calls_) {
+      call.lane->finish(call);
+    }
+  }
+  terms_.with_receipt = terms_.with_receipt || lane_adds_receipt_;
+  return AfterSplit::kNeedsRoute;
+}
+
+bool ForwardedRequest::has_open_write() const {
+  if (form_ == Form::kBlocking) {
+    return !calls_.empty() && calls_.front().may_pop && !calls_.front().is_done;
+  }
+  return calls_.empty() || std::ranges::any_of(calls_, [](const LaneCall& call) {
+           return !call.is_done || call.result.type == ReplyHead::Type::kRedirect;
+         });
 }
 
 bool ForwardedRequest::unblock(const std::optional<Error>& error) {

@@ -53,6 +53,8 @@ class ForwardedRequest final : public DataRequest {
   // Limits Form::kEverywhere to these partitions.
   void restrict_to(std::span<const PartitionId> only);
   bool is_divided_by_keys() const { return form_ == Form::kByKeys; }
+  // For a write: whether it may still enter a log, without another confirmation if it blocks.
+  bool has_open_write() const;
   // After the reply: that of the call to this partition, or null.
   const ReplyHead* result_in(PartitionId id) const {
     const auto call = std::ranges::find(calls_, id, &LaneCall::partition);
@@ -60,7 +62,7 @@ class ForwardedRequest final : public DataRequest {
   }
 
   bool may_follow(Session& session, const Request&) override {
-    return is_pipelined() && session.started_in == pipeline_id(session) &&
+    return is_pipelined() && session.started_in == pipeline_id(session) && calls_.empty() &&
            (form_ != Form::kLocal || !Lane::is_full(session));
   }
   Result<void> start(Session& session, const Command& command) override;
@@ -68,6 +70,8 @@ class ForwardedRequest final : public DataRequest {
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  // Its lanes have ended their calls.
+  AfterSplit on_split(Session& session, bool started) override;
   bool uses(PartitionId id) const override {
     return form_ == Form::kLocal && id == terms_.partition &&
            (calls_.empty() || !calls_.front().is_done);
@@ -114,6 +118,7 @@ class ForwardedRequest final : public DataRequest {
   Op op_;
   Form form_;
   bool has_partition_scope_;  // other partitions do not wait for it
+  bool lane_adds_receipt_ = false;
   bool runs_script_ = false;
   bool overlaps_ = false;  // with calls to other partitions
   bool is_unblocked_ = false;

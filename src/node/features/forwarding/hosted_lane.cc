@@ -236,11 +236,16 @@ void HostedLane::put_back_undelivered() {
   // The origin passes on no part of a reply before it has all of it.
   const bool is_undelivered =
       is_abandoned_ || open_calls_ > 0 || unsent_bytes_ > 0 || KVORUM_MUTANT(kDeliveredPutBack);
-  auto* const replica = all_.deps_.partitions.find(partition_);
-  if (is_undelivered && replica != nullptr && !KVORUM_MUTANT(kNoPutBack)) {
-    for (const auto& command : put_back_) {
-      replica->outbox().push(decoded(command), ConnId());
-      all_.putting_back_.insert(partition_);
+  if (!is_undelivered || KVORUM_MUTANT(kNoPutBack)) {
+    return;
+  }
+  const auto& table = all_.deps_.cluster.metadata.keyspaces();
+  for (const auto& bytes : put_back_) {
+    const auto command = decoded(bytes);
+    const auto id = table.owner_of(partition_, slot_of_any_key(command).value_or(Slot()));
+    if (auto* const replica = all_.deps_.partitions.find(id)) {
+      replica->outbox().push(command, kPutBackOwner);
+      all_.putting_back_.insert(id);
     }
   }
 }
@@ -278,6 +283,12 @@ void HostedLane::on_finished(const Request& request) {
   if (--open_calls_ == 0 && returned_) {
     return_calls(std::move(*returned_));
   }
+}
+
+void HostedLane::on_returned(Bytes) {
+  CHECK(open_calls_ > 0, "a hosted lane returns a request without a call");
+  --open_calls_;
+  return_calls({});
 }
 
 void HostedLane::send(ReplyHead head) {

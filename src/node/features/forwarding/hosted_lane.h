@@ -37,6 +37,7 @@ class HostedLane final : public LaneStream, public HostedOutlet {
   bool has_room() override;
   bool has_memory(std::size_t reply_bytes) override;
   void on_finished(const Request& request) override;
+  void on_returned(Bytes command) override;
   ByteView user() const override { return user_; }
   void on_script_denials(ByteView denials) override { appendix_ += denials; }
   void on_popped(std::vector<Bytes> put_back) override;

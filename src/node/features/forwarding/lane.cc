@@ -79,6 +79,11 @@ void Lane::complete(const ReplyHead& result, Bytes reply) {
   call.is_done = true;
 }
 
+void Lane::return_first() {
+  discard_received(first());
+  complete({.type = ReplyHead::Type::kReturned}, record_error(interrupted_by_split(false)));
+}
+
 void Lane::discard_received(LaneCall& call) {
   replies().subtract(std::exchange(call.received, {}).size());
   call.result = {};

@@ -74,6 +74,8 @@ class Lane {
   LaneCall& first() const;
   // Ends the first open call with this recorded reply.
   void complete(const ReplyHead& result, Bytes reply);
+  // The same for a call without an effect, after a split. Its request may be routed again.
+  void return_first();
   void discard_received(LaneCall& call);
   Charge& replies() const { return connection_.charges.lane_replies; }
 
@@ -101,6 +103,12 @@ class LaneTable {
       last_ = lanes_.try_emplace(key, deps_, connection, partition).first;
     }
     return last_->second;
+  }
+  // Calls visit(partition, lane).
+  void each(auto visit) {
+    for (auto& [key, lane] : lanes_) {
+      visit(key.second, lane);
+    }
   }
   void on_disconnect(ConnId conn) {
     last_ = lanes_.end();

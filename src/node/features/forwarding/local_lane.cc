@@ -70,6 +70,11 @@ void LocalLane::on_finished(const Request& request) {
   complete(take_result(session_, partition_, request), std::exchange(recorded_, {}));
 }
 
+void LocalLane::on_returned(Bytes command) {
+  first().command = std::move(command);
+  return_first();
+}
+
 bool LocalLane::has_long_reply() const {
   return !session_.queue.empty() && session_.queue.front().request->held_bytes() > kReplyPartBytes;
 }

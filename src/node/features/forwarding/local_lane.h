@@ -28,6 +28,7 @@ class LocalLane final : public Lane, private LaneOutlet {
   bool has_room() override;
   bool has_memory(std::size_t reply_bytes) override;
   void on_finished(const Request& request) override;
+  void on_returned(Bytes command) override;
 
   // Whether the first request holds a reply that is too long to be copied into a recording.
   bool has_long_reply() const;

@@ -256,6 +256,36 @@ void RemoteLane::on_answered(LaneCall& call) {
 }
 
 void RemoteLane::on_broken(bool) {
+  fail_sent_calls([this](bool writes) -> Error {
+    return {writes ? ErrorCode::kUnknown : ErrorCode::kTimeout,
+            fmt::format("the link to node {} broke before it replied{}", host_.value(),
+                        writes ? ": the write may take effect, now or later, or never" : "")};
+  });
+  deps_.hosts.avoid(partition_, host_);
+  restart();
+}
+
+void RemoteLane::on_split() {
+  if (open_.empty()) {
+    return;
+  }
+  close(awaits_elements_ && first().may_pop);
+  if (!KVORUM_MUTANT(kSplitResends)) {
+    fail_sent_calls(interrupted_by_split);
+  }
+  if (wait_) {
+    connection_.blocked_before = wait_->age();
+    connection_.discount_wait(deps_.runtime.now().mono);
+    wait_.reset();
+  }
+  while (!open_.empty()) {
+    return_first();
+  }
+  restart();
+  deps_.runtime.wake(connection_.id);
+}
+
+void RemoteLane::fail_sent_calls(const std::function<Error(bool)>& failure) {
   // A repeated read would see the writes behind it. Without `wait_`, a blocked one could miss
   // stream entries.
   auto lost = wait_ || KVORUM_MUTANT(kResentWrite) ? 0 : sent_;
@@ -267,14 +297,8 @@ void RemoteLane::on_broken(bool) {
     --lost;
   }
   for (; lost > 0; --lost) {
-    const bool writes = first().writes;
-    answer(record_error(
-        {writes ? ErrorCode::kUnknown : ErrorCode::kTimeout,
-         fmt::format("the link to node {} broke before it replied{}", host_.value(),
-                     writes ? ": the write may take effect, now or later, or never" : "")}));
+    answer(record_error(failure(first().writes)));
   }
-  deps_.hosts.avoid(partition_, host_);
-  restart();
 }
 
 void RemoteLane::answer(Bytes reply) {

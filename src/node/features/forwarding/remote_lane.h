@@ -1,6 +1,7 @@
 // The origin's end of a lane whose commands are sent to a host.
 #pragma once
 
+#include <functional>
 #include <optional>
 
 #include "node/base/session/sessions.h"
@@ -31,6 +32,8 @@ class RemoteLane final : public Lane, private LaneStream {
   void finish(const LaneCall& call) override;
   // Ends the wait of the only call with this recorded reply. It must not have LaneCall::may_pop.
   void unblock(Bytes reply);
+  // Ends all open calls, because a split has replaced the partition.
+  void on_split();
   // Looks for a better host.
   void tick() override;
 
@@ -47,6 +50,8 @@ class RemoteLane final : public Lane, private LaneStream {
   bool receive(ByteView& bytes);
   bool on_notice(LaneCall& call);
   void on_answered(LaneCall& call);
+  // Answers the sent calls that must not be sent again, with failure(whether it is a write).
+  void fail_sent_calls(const std::function<Error(bool)>& failure);
   // Answers the oldest open call in its host's place.
   void answer(Bytes reply);
   // Sends all open calls again, in a new stream.

@@ -283,6 +283,16 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
              : deps_.keyspaces.missing();
 }
 
+Request::AfterSplit OrderedWrite::on_split(Session& session, bool started) {
+  if (!started || is_deferred_ || redirect) {
+    return AfterSplit::kNeedsRoute;
+  }
+  for (auto* const target : targets()) {  // those of other databases must not reply later
+    target->outbox().abandon(session.id);
+  }
+  return AfterSplit::kUnknown;
+}
+
 bool OrderedWrite::uses(PartitionId id) const {
   return id == terms_.partition || covered_.contains(id) ||
          (flushed_ != nullptr &&

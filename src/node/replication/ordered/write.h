@@ -72,6 +72,7 @@ class OrderedWrite final : public DataRequest {
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  AfterSplit on_split(Session& session, bool started) override;
   bool uses(PartitionId id) const override;
 
   // For a limit that cannot measure the write while its partition is locked. The write waits for

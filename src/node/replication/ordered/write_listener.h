@@ -20,6 +20,8 @@ namespace kvorum::node {
 // Set in the outbox owner of a write that may outlive its connection. No connection has this bit.
 inline constexpr ConnId::rep kDetachedWrite = ConnId::rep{1} << 63;
 inline bool is_detached(ConnId owner) { return (owner.value() & kDetachedWrite) != 0; }
+// For a command that returns popped elements to their key. No connection has this id.
+inline constexpr ConnId kPutBackOwner((ConnId::rep{1} << 62) - 1);
 
 class WriteListener {
  public:

@@ -63,6 +63,10 @@ class ScatterRead final : public DataRequest {
   bool is_streaming() const override { return walk_ != nullptr && walk_->has_begun_reply(); }
   void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  AfterSplit on_split(Session& session, bool started) override {
+    on_keyspace_dropped(session, started);
+    return AfterSplit::kNeedsRoute;
+  }
 
  private:
   // One replica that is up per partition, as few nodes as the ring's order gives.

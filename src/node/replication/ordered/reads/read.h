@@ -84,6 +84,11 @@ class OrderedRead : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session&, bool) override {
     return deps_.keyspaces.missing();
   }
+  bool must_reply_before_split(const Session&) const final { return is_streaming(); }
+  AfterSplit on_split(Session&, bool) final {
+    saved_command = encoded(command());
+    return AfterSplit::kNeedsRoute;
+  }
   bool uses(PartitionId id) const final { return id == terms_.partition || scope_.contains(id); }
   bool is_streaming() const final {
     return (walk_ != nullptr && walk_->streaming) || (task_ != nullptr && task_->is_streaming());
