@@ -228,7 +228,7 @@ void Replica::drain(Output& out, Now now) {
   }
   staleness_.drain();
   // Persist.
-  split_.copies.drain(batch, out);
+  split_.drain(batch, out);
   persist(batch);
   transfers_.drain(batch, out);
   placement_.drain(batch);
@@ -349,13 +349,16 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     cluster_.metadata.invalidate();
     auth_.users.invalidate();
   }
-  if (partitions_.machine().applied() != cluster_.metadata.seen()) {
+  if (partitions_.machine().applied() != cluster_.metadata.seen() ||
+      cluster_.metadata.has_offer()) {
     refresh_metadata();
+    split_.open_children(out);
     const auto opened =
         ordered_.lifecycle.open_cataloged(*store::open_mem());  // nothing on disk yet
     CHECK(opened.has_value(), "{}", to_string(opened.error()));
     ordered_.lifecycle.close_dropped();
   }
+  split_.hold.drain();
   if (auth_.users.synchronize()) {
     query_.server.retry_held();
     wake_metadata_changes(sessions_, runtime_, kUsersRowKey);
@@ -390,6 +393,7 @@ void Replica::refresh_metadata() {
     query_.server.retry_held();
     policies_.wake_waiting();
     eviction_.on_metadata();
+    on_switches();
     split_.on_metadata();
   }
   refresh_members();
@@ -407,6 +411,17 @@ void Replica::refresh_metadata() {
   transitions_.on_metadata();
   history_.update_kept_log();
   placement_.tick();
+}
+
+void Replica::on_switches() {
+  for (const auto* keyspace : cluster_.metadata.switched()) {
+    pubsub_.on_switch(*keyspace);
+    stats_.readiness.on_switch(*keyspace);
+    // A subscription or a change of the scripts may be waiting for a parent's log.
+    for (const auto* session : sessions_.select([](const auto& one) { return one.started > 0; })) {
+      runtime_.wake(session->id);
+    }
+  }
 }
 
 void Replica::share_stored_flushes() {

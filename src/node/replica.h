@@ -128,6 +128,8 @@ class Replica final : public Node {
   bool run_round(Output& out, store::Batch& batch, bool first);
   // Has each module adopt what group 0 has applied.
   void refresh_metadata();
+  // For the splits that have just switched. Their parents are still open.
+  void on_switches();
   void refresh_members();
   void share_stored_flushes();
   // Sends the iteration's disk work as one job under one ticket.
@@ -175,7 +177,11 @@ class Replica final : public Node {
   PlacementModule placement_{{runtime_, sessions_, pipeline_, disk_, memory_, partitions_, cluster_,
                               ordered_, transfers_, cluster_port_, members_, eviction_.limit,
                               eviction_.counter, pubsub_.relayed}};
-  SplitModule split_{{runtime_, disk_, partitions_, cluster_}};
+  SplitModule split_{
+      {runtime_, disk_, memory_, partitions_, cluster_, ordered_,
+       SplitHold::Deps{runtime_, sessions_, pipeline_, cluster_.metadata, partitions_,
+                       ordered_.groups, admission_.pause, eviction_.evictor, blocking_.waiters,
+                       forwarding_, placement_}}};
   ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};

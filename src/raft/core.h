@@ -59,6 +59,7 @@ class Raft::Core {
   // elect.cc
   void transfer(NodeId target, Now now);
   void stand(Now now);
+  bool stand_first(Term inherited, Now now);
   void skip(Term term, Now now);
   void inherit(const Tombstone& promises, Now now);
   void take_over(const Config& config, Term term, Now now);

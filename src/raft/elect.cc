@@ -327,6 +327,16 @@ void Raft::Core::stand(Now now) {
   }
 }
 
+bool Raft::Core::stand_first(Term inherited, Now now) {
+  now_ = now;
+  if (term_ == inherited && can_stand() && !is_loading_) {
+    become_candidate(true);
+  } else if (role_ == Role::kCandidate && term_ == inherited.next()) {
+    ask_for_votes(MessageType::kVote, term_, true);
+  }
+  return term_ == inherited ? can_stand() : role_ == Role::kCandidate && term_ == inherited.next();
+}
+
 void Raft::Core::skip(Term term, Now now) {
   now_ = now;
   if (term >= term_) {

@@ -72,6 +72,7 @@ void Raft::allow_offers(bool is_allowed) { core_->allow_offers(is_allowed); }
 void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::set_loading(bool is_loading) { core_->set_loading(is_loading); }
 void Raft::stand(Now now) { core_->stand(now); }
+bool Raft::stand_first(Term inherited, Now now) { return core_->stand_first(inherited, now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
 void Raft::inherit(const Tombstone& promises, Now now) { core_->inherit(promises, now); }
 void Raft::take_over(const Config& config, Term term, Now now) {

@@ -239,6 +239,10 @@ class Raft {
   void set_loading(bool is_loading);
   // Stands for election now, if nobody leads and it may.
   void stand(Now now);
+  // For a group that begins with another's state: stands for the term after that state's, without a
+  // pre-vote and despite promises, because the group has had no leader. Call it again to repeat the
+  // requests. Returns false once that election is over.
+  bool stand_first(Term inherited, Now now);
   // Votes in no term up to this one: a disk that was lost may have held such a vote.
   void skip(Term term, Now now);
   // Keeps the promises that a lost state of this disk may have made: no vote in a term up to that

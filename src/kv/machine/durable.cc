@@ -111,15 +111,19 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
 std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }
 std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chunk_bytes(); }
 
+Machine::Record Machine::record(ByteView config, bool with_digest) const {
+  const auto& s = *state_;
+  const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
+  return {s.generation,      s.applied,     s.term,             s.log_time, Bytes(config),
+          s.cluster_version, stored_digest, s.versions.timed(), s.table.clock_offset()};
+}
+
 void Machine::begin_checkpoint(ByteView config, bool with_digest) {
   auto& s = *state_;
   CHECK(!s.rewriter);
   s.has_stored_digest = with_digest;
-  const auto stored_digest = with_digest ? std::optional(state_digest()) : std::nullopt;
-  auto& checkpoint = s.checkpoint.emplace(
-      s.table, std::exchange(s.dropped, std::nullopt),
-      Record{s.generation, s.applied, s.term, s.log_time, Bytes(config), s.cluster_version,
-             stored_digest, s.versions.timed(), s.table.clock_offset()});
+  auto& checkpoint = s.checkpoint.emplace(s.table, std::exchange(s.dropped, std::nullopt),
+                                          record(config, with_digest));
   const auto put = [&](ByteView key, ByteView value) {
     checkpoint.encoder.piece_for(key.size() + value.size()).put(key, value);
   };

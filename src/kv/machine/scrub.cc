@@ -38,14 +38,16 @@ std::uint64_t Scripts::digest() const {
   return checksum(all);
 }
 
-std::uint64_t Machine::state_digest() const {
+std::uint64_t Machine::state_digest() const { return digest_parts().combined(); }
+
+DigestParts Machine::digest_parts() const {
   const auto& s = *state_;
   DigestParts parts{s.log_time,       s.table.digest(),        s.table.deletions().digest(),
                     s.nodes.digest(), s.once_clients.digest(), s.scripts.digest()};
   if (const auto& feed = s.table.feed()) {
     parts.feed = feed->digest();
   }
-  return parts.combined();
+  return parts;
 }
 
 ScrubStep Machine::scrub(std::size_t budget) { return state_->scrubber.step(*state_, budget); }

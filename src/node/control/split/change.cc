@@ -37,7 +37,8 @@ std::optional<SplitChange::Action> parse_split_action(Args args) {
 Result<RequestPtr> SplitChange::make(const Sources& sources, Args args) {
   if (!sources.cluster.version.allows(kSplitsSince)) {
     return fail(ErrorCode::kRefused,
-                "KV.KEYSPACE SPLIT is unfinished, and needs --preview on all nodes");
+                "a split needs cluster version {}; upgrade and start all nodes",
+                kSplitsSince.number());
   }
   const auto action = parse_split_action(args);
   if (!action) {

@@ -26,13 +26,27 @@ Result<void> SplitCopies::open(const store::Store& store) {
     return std::unexpected(record.error());
   }
   const auto ids = record->value_or(Bytes());
+  on_metadata();
   for (Reader reader(ids); !reader.done();) {
-    dropped_.emplace_back(reader.fixed<PartitionId::rep>());
-    if (!reader.ok()) {
-      return fail(ErrorCode::kCorrupt, "the record of unfinished splits is damaged");
+    const PartitionId child(reader.fixed<PartitionId::rep>());
+    const auto bytes = store.partition_record(child);
+    if (!bytes) {
+      return std::unexpected(bytes.error());
+    }
+    auto state = bytes->and_then(kv::Machine::decode);
+    if (!reader.ok() || state.has_value() != bytes->has_value()) {
+      return fail(ErrorCode::kCorrupt, "the records of an unfinished split are damaged");
+    }
+    // PartitionLifecycle opens or drops a stored child that is no longer reserved.
+    if (const auto next = parents_.upper_bound(child); !state) {
+      dropped_.push_back(child);
+    } else if (next != parents_.begin() &&
+               child.value() - std::prev(next)->first.value() <
+                   std::prev(next)->second.division.children.size()) {
+      std::prev(next)->second.records.push_back(std::move(*state));
     }
   }
-  has_new_children_ = has_new_children_ || !dropped_.empty();
+  has_new_children_ = has_new_children_ || !ids.empty();
   has_work_ = has_new_children_;
   return {};
 }
@@ -56,7 +70,7 @@ void SplitCopies::on_metadata() {
     if (wanted.contains(at->first)) {
       ++at;
     } else {
-      discard_copy(at->second);
+      end(at->second);
       at = parents_.erase(at);
       has_new_children_ = true;
     }
@@ -64,10 +78,26 @@ void SplitCopies::on_metadata() {
   has_work_ = has_work_ || has_new_children_;
 }
 
+void SplitCopies::end(Parent& parent) {
+  if (parent.records.empty() ||
+      deps_.metadata.keyspace_of(parent.division.children[0]) == nullptr) {
+    return discard_copy(parent);
+  }
+  const auto* const partition = deps_.partitions.find(parent.division.parent);
+  const bool matches_memory =
+      parent.copy != nullptr && partition != nullptr && !parent.copy->is_outdated(*partition);
+  switched_.push_back({parent.division, std::move(parent.records),
+                       matches_memory ? parent.copy->key_digests() : std::vector<std::uint64_t>()});
+  stop_copy(parent);
+}
+
 // One parent is copied at a time, which limits the memory for the steps.
 void SplitCopies::work(store::Batch& batch, Output& out) {
   bool may_begin = true;
   for (auto& [first_child, parent] : parents_) {
+    if (!parent.records.empty()) {
+      continue;
+    }
     if (parent.failure.empty()) {
       advance(parent, may_begin, out);
     }
@@ -108,22 +138,26 @@ void SplitCopies::advance(Parent& parent, bool may_begin, Output& out) {
   }
 }
 
-void SplitCopies::discard_copy(Parent& parent) {
+void SplitCopies::stop_copy(Parent& parent) {
   if (const auto copy = std::exchange(parent.copy, nullptr)) {
     std::ranges::move(copy->stop(deps_.partitions.find(parent.division.parent)),
                       std::back_inserter(released_));
+  }
+}
+
+void SplitCopies::discard_copy(Parent& parent) {
+  if (parent.copy != nullptr || !parent.records.empty()) {
     for (const auto child : parent.division.children) {
       dropped_.push_back(child);
     }
   }
+  stop_copy(parent);
 }
 
 // A copy writes nothing before its first checkpoint is written, so this batch precedes its records.
 void SplitCopies::persist(store::Batch& batch) {
   for (const auto child : std::exchange(dropped_, {})) {
-    if (deps_.metadata.keyspace_of(child) == nullptr) {  // or else it is a partition by now
-      batch.operations.emplace_back(store::DropPartition{child});
-    }
+    batch.operations.emplace_back(store::DropPartition{child});
   }
   if (std::exchange(has_new_children_, false)) {
     Bytes ids;
@@ -150,7 +184,11 @@ void SplitCopies::on_read(ReaderDone done) {
 void SplitCopies::on_written(const IngestDone& done) {
   const auto found = parents_.find(done.partition);
   if (found != parents_.end() && found->second.copy != nullptr) {
-    found->second.copy->on_written(done);
+    auto& parent = found->second;
+    parent.copy->on_written(done);
+    if (parent.copy->state() == CopyState::kStored) {
+      parent.records = parent.copy->records();
+    }
   }
 }
 
@@ -159,7 +197,9 @@ std::vector<CopyReport> SplitCopies::reports() const {
   all.reserve(parents_.size());
   for (const auto& [first_child, parent] : parents_) {
     auto state = parent.failure.empty() ? CopyState::kCopying : CopyState::kFailed;
-    if (parent.copy != nullptr) {
+    if (!parent.records.empty()) {
+      state = CopyState::kStored;
+    } else if (parent.copy != nullptr) {
       state = parent.copy->state();
     }
     all.push_back({parent.division.parent, parent.division.keyspace[0], state, parent.failure});

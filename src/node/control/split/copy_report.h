@@ -9,7 +9,7 @@
 
 namespace kvorum::node {
 
-enum class CopyState : std::uint8_t { kCopying, kVerifying, kReady, kFailed };
+enum class CopyState : std::uint8_t { kCopying, kVerifying, kReady, kStored, kFailed };
 
 struct CopyReport {
   static constexpr std::size_t kMaxFailureBytes = 256;

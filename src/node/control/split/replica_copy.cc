@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "kv/machine/child_digests.h"
+#include "kv/machine/hand_over.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {
@@ -39,19 +41,26 @@ bool ReplicaCopy::can_copy(const Partition& parent) {
 
 // A flush, a snapshot and a repair all end the child digests.
 bool ReplicaCopy::is_outdated(const Partition& parent) const {
+  if (KVORUM_MUTANT(kSplitIgnoresSnapshot) && !has_moved_collection_) {
+    return parent.checkpointer().mirror() != this;
+  }
   return has_moved_collection_ || parent.checkpointer().mirror() != this || !can_copy(parent) ||
          ((next_ || mirrored_) && parent.machine().child_digests() == nullptr);
 }
 
 void ReplicaCopy::on_checkpoint_begun(kv::Machine& machine, const CheckpointDigests& digests,
                                       std::shared_ptr<const store::Checkpoint> records) {
-  if (!mirrored_) {
+  if (!mirrored_ || (KVORUM_MUTANT(kSplitIgnoresSnapshot) && machine.child_digests() == nullptr)) {
     machine.begin_child_digests(division_);
     records.reset();  // the steps will find them on the disk
   }
   if (const auto* const children = machine.child_digests()) {
     next_ = ParentCheckpoint{digests, children->changes(), std::move(records)};
   }
+}
+
+bool ReplicaCopy::is_behind() const {
+  return (has_turn_ || (next_ && next_->is_written)) && !KVORUM_MUTANT(kSplitStepBesideCheckpoint);
 }
 
 void ReplicaCopy::on_checkpoint_written() {
@@ -86,12 +95,51 @@ Result<void> ReplicaCopy::drain(Partition& parent, Output& out) {
     read(scan_, Pacer::kSmallChunkBytes, out);  // at once, before the children change
   } else if (state_ == CopyState::kVerifying) {
     read_paced(scan_, out);
+  } else if (parent.applier().next_seal() == Seal{division_.keyspace[0]} && !parent.is_locked()) {
+    store_children(parent, out);
   }
-  return {};
+  return status_;
+}
+
+void ReplicaCopy::store_children(Partition& parent, Output& out) {
+  const auto& machine = parent.machine();
+  if (machine.feed() != nullptr) {
+    status_ = fail(ErrorCode::kRefused, "it has a change feed");
+    return;
+  }
+  if (next_ || !mirrored_ || mirrored_->digests.applied != machine.applied()) {
+    return;
+  }
+  // An undone evaluation leaves changed keys, which only a checkpoint clears.
+  if (!kv::can_hand_over(machine) && !std::exchange(has_forced_last_, true)) {
+    return parent.mutable_checkpointer().force(runtime_.now().mono);
+  }
+  auto parts = machine.digest_parts();
+  const auto config = raft::encode(parent.applied_config());
+  store::Batch batch;
+  batch.sync = !KVORUM_MUTANT(kSplitUnsynced);
+  const auto keys = key_digests();
+  for (const auto child : division_.children) {
+    parts.keys = keys[records_.size()];
+    auto& record = records_.emplace_back(machine.record(config, false));
+    record.digest = parts.combined();
+    begin_partition_at(child, record, batch);
+  }
+  write(std::move(batch), out);
 }
 
 void ReplicaCopy::request_checkpoint(Partition& parent) {
   const auto now = runtime_.now().mono;
+  // Clients wait for the last checkpoint. This wakes the partition only once for each of its steps.
+  if (const auto& checkpoints = parent.checkpointer(); parent.applier().next_seal()) {
+    const auto step = std::pair(parent.machine().applied(), checkpoints.newest());
+    if (std::exchange(hurried_, step) != step) {
+      parent.request_checkpoint();
+      if (auto* const writer = parent.mutable_checkpointer().writer()) {
+        writer->hurry();
+      }
+    }
+  }
   if (!checkpoint_timer_.is_due(now)) {
     return;
   }
@@ -143,7 +191,7 @@ void ReplicaCopy::finish_scan() {
 }
 
 std::vector<std::uint64_t> ReplicaCopy::key_digests() const {
-  CHECK(state_ == CopyState::kReady && mirrored_.has_value());
+  CHECK(state_ >= CopyState::kReady && mirrored_.has_value());
   auto digests = first_digests_;
   std::ranges::transform(digests, mirrored_->digest_changes, digests.begin(), std::plus());
   return digests;
@@ -181,7 +229,7 @@ bool ReplicaCopy::on_read(const ReaderDone& done) {
   reading_ = nullptr;
   if (done.reader == copier_) {
     status_ = copier_->status();
-    has_moved_collection_ = copier_->has_moved_collection();
+    has_moved_collection_ = copier_->has_moved_collection() && !KVORUM_MUTANT(kSplitIgnoresRename);
     if (copier_->was_overtaken()) {
       step_timer_.set(runtime_.now().mono + kOvertakenStepPause);
     }
@@ -198,6 +246,8 @@ void ReplicaCopy::on_written(const IngestDone& done) {
   writing_.reset();
   if (!done.ingested) {
     status_ = fail(ErrorCode::kDiskFull, "the disk is full");
+  } else if (!records_.empty()) {
+    state_ = CopyState::kStored;
   }
 }
 

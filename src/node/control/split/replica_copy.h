@@ -1,12 +1,13 @@
-// One attempt to copy a replica's records to its children, to verify them, and to keep them up to
-// date (docs/internals/splits.md). It has at most one job at the disk, so its steps, checkpoints
-// and scans take turns.
+// One attempt to copy a replica's records to its children, to verify them, to keep them up to date,
+// and to complete them at the seal (docs/internals/splits.md). It has at most one job at the disk,
+// so its steps, checkpoints and scans take turns.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "kv/machine/divide.h"
@@ -44,13 +45,15 @@ class ReplicaCopy final : public CheckpointMirror {
   void on_written(const IngestDone& done);
 
   CopyState state() const { return state_; }
+  // Once it is stored: the children's state records.
+  const std::vector<kv::Machine::Record>& records() const { return records_; }
   // Once it is ready: each child's kv::Machine::digest(), as of the last mirrored checkpoint.
   std::vector<std::uint64_t> key_digests() const;
 
   void on_checkpoint_begun(kv::Machine& machine, const CheckpointDigests& digests,
                            std::shared_ptr<const store::Checkpoint> records) override;
   void on_checkpoint_written() override;
-  bool is_behind() const override { return has_turn_ || (next_ && next_->is_written); }
+  bool is_behind() const override;
 
  private:
   struct ParentCheckpoint {
@@ -64,6 +67,8 @@ class ReplicaCopy final : public CheckpointMirror {
   void request_checkpoint(Partition& parent);
   // Returns whether the children have just caught up with a checkpoint.
   bool advance_checkpoint(Partition& parent);
+  // For a parent that has stopped before this split's seal.
+  void store_children(Partition& parent, Output& out);
   void begin_scan();
   void finish_scan();
   void read(std::shared_ptr<StoreReader> reader, std::size_t max_bytes, Output& out);
@@ -77,13 +82,16 @@ class ReplicaCopy final : public CheckpointMirror {
   bool has_moved_collection_ = false;
   // The first step after a checkpoint delays the next one, or these could overtake every step.
   bool has_turn_ = false;
+  bool has_forced_last_ = false;
   std::optional<ParentCheckpoint> next_;
   std::optional<ParentCheckpoint> mirrored_;  // the children have it, as far as they are copied
   std::shared_ptr<ChildCopier> copier_;       // from the first checkpoint on
   std::shared_ptr<ChildScan> scan_;
   std::vector<std::uint64_t> first_digests_;  // the children's, before any `digest_changes`
+  std::vector<kv::Machine::Record> records_;  // from when their write begins
   const StoreReader* reading_ = nullptr;
   std::shared_ptr<const store::Checkpoint> writing_;
+  std::pair<Index, Index> hurried_;  // the applied index and the newest checkpoint's
   Timer checkpoint_timer_{runtime_.timers()};
   Timer step_timer_{runtime_.timers()};
 };

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "model/cluster/peer_command.h"
+#include "model/keyspaces/split.h"
 #include "node/control/split/copy_report.h"
 
 namespace kvorum::node {
@@ -40,15 +41,26 @@ struct PlanCounts {
   friend bool operator==(const PlanCounts&, const PlanCounts&) = default;
 };
 
+// Identifies one hold of a split.
+struct HoldId {
+  PartitionId first_child;
+  std::uint32_t number = 0;
+
+  static HoldId of(const Split& split) { return {split.first_child, split.holds}; }
+  static void each_field(auto& self, auto& field) { field(self.first_child, self.number); }
+  friend bool operator==(const HoldId&, const HoldId&) = default;
+};
+
 struct PlanReport {
   PlanCounts counts;  // of all nodes, as far as the sender knows them
   // Of the sender's replicas.
-  std::uint64_t keys = 0;
+  std::uint64_t keys = 0;  // only until the split starts
   bool has_feed = false;
   std::vector<CopyReport> copies;
+  HoldId finished_writes;  // the hold for which the sender has finished its writes
 
   static void each_field(auto& self, auto& field) {
-    field(self.counts, self.keys, self.has_feed, self.copies);
+    field(self.counts, self.keys, self.has_feed, self.copies, self.finished_writes);
   }
   friend bool operator==(const PlanReport&, const PlanReport&) = default;
 };

@@ -1,8 +1,10 @@
 #include "node/control/split/reports.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/keyspaces/partitions.h"
 #include "node/replication/ordered/partition.h"
 
@@ -15,10 +17,11 @@ constexpr Duration kSplitReportLifetime = 3 * kSplitReportInterval;
 }  // namespace
 
 SplitReports::SplitReports(ClusterModule& cluster, const Partitions& partitions,
-                           SplitCounts& counts)
+                           SplitCounts& counts, const SplitHold& hold)
     : cluster_(cluster),
       partitions_(partitions),
       counts_(counts),
+      hold_(hold),
       sender_(cluster, kSplitReportInterval),
       received_(cluster.changes.runtime, cluster.membership, kSplitReportLifetime) {}
 
@@ -28,9 +31,12 @@ PlanReport SplitReports::observe(const Keyspace& keyspace,
   report.counts = counts_.of(*keyspace.split);
   for (const auto id : partitions_of(keyspace)) {
     if (const auto* const partition = partitions_.find(id)) {
-      report.keys += partition->machine().size();
+      report.keys += keyspace.split->is_running() ? 0 : partition->machine().size();
       report.has_feed = report.has_feed || partition->machine().feed() != nullptr;
     }
+  }
+  if (keyspace.split->holds_commands() && hold_.has_finished_writes(keyspace)) {
+    report.finished_writes = HoldId::of(*keyspace.split);
   }
   for (const auto& copy : copies) {
     if (keyspace.has(copy.parent)) {
@@ -68,11 +74,32 @@ std::map<NodeId, PlanReport> SplitReports::of(const Keyspace& keyspace) const {
     const auto* const report = node == self ? &sender_.last() : received_.find(node);
     if (report != nullptr && report->plans.contains(split.plan)) {
       auto& own = reports[node] = report->plans.at(split.plan);
-      std::erase_if(own.copies,
-                    [&](const CopyReport& copy) { return copy.first_child != split.first_child; });
+      std::erase_if(own.copies, [&](const CopyReport& copy) {
+        return copy.first_child != split.first_child && !KVORUM_MUTANT(kSplitAnyReport);
+      });
     }
   }
   return reports;
+}
+
+SplitReports::Progress SplitReports::progress(const Keyspace& keyspace) const {
+  std::set<std::pair<NodeId, PartitionId>> replicas;
+  for (const auto id : partitions_of(keyspace)) {
+    for (const auto node : keyspace.is_placed() ? keyspace.placement.holders(keyspace.ordinal(id))
+                                                : cluster_.membership.nodes()) {
+      replicas.emplace(node, id);
+    }
+  }
+  Progress sum{.replicas = replicas.size()};
+  for (const auto& [node, report] : of(keyspace)) {
+    for (const auto& copy : report.copies) {
+      if (replicas.erase({node, copy.parent}) != 0) {
+        sum.stored += copy.state == CopyState::kStored ? 1U : 0U;
+        sum.ready += copy.state == CopyState::kStored || copy.state == CopyState::kReady ? 1U : 0U;
+      }
+    }
+  }
+  return sum;
 }
 
 Keyspaces::Fields SplitReports::describe(const Keyspace& keyspace) const {
@@ -88,18 +115,9 @@ Keyspaces::Fields SplitReports::describe(const Keyspace& keyspace) const {
   if (split.phase == SplitPhase::kCancelled) {
     fields.emplace_back("split-reason", split.reason);
   } else if (split.is_running()) {
-    std::uint64_t replicas = 0;
-    for (std::size_t i = 0; i < keyspace.partitions; ++i) {
-      replicas += keyspace.is_placed() ? keyspace.placement.holders(i).size()
-                                       : cluster_.membership.nodes().size();
-    }
-    std::uint64_t ready = 0;
-    for (const auto& [node, report] : of(keyspace)) {
-      ready += static_cast<std::uint64_t>(
-          std::ranges::count(report.copies, CopyState::kReady, &CopyReport::state));
-    }
-    fields.emplace_back("split-replicas", replicas);
-    fields.emplace_back("split-replicas-ready", ready);
+    const auto copies = progress(keyspace);
+    fields.emplace_back("split-replicas", copies.replicas);
+    fields.emplace_back("split-replicas-ready", copies.ready);
   }
   return fields;
 }

@@ -18,6 +18,7 @@
 #include "node/base/cluster/metadata.h"
 #include "node/base/cluster/version_marker.h"
 #include "node/replication/leaderless/merge_values.h"
+#include "node/replication/ordered/applied_state.h"
 
 namespace kvorum::node {
 namespace {
@@ -48,11 +49,6 @@ void apply_next(kv::Machine& machine, const std::vector<Command>& commands) {
   machine.apply({machine.applied_term(), machine.applied().next(), EntryType::kCommands,
                  machine.log_time(), share(run + body)},
                 nobody);
-}
-
-void add_empty_log(PartitionId id, Index applied, Term term, store::Batch& batch) {
-  batch.operations.emplace_back(store::ResetLog{id, applied, term});
-  batch.operations.emplace_back(store::PutHardState{id, {term, NodeId(), applied}});
 }
 
 }  // namespace
@@ -294,8 +290,7 @@ Result<void> Restorer::write_children(kv::Divider& divider, kv::Machine::Record 
     record.config = raft::encode(configuration_of(child));
     record.digest = divider.digest_of(child, record.log_time);
     store::Batch batch;
-    batch.operations.emplace_back(store::PutPartition{child, kv::Machine::encode(record)});
-    add_empty_log(child, record.applied, record.term, batch);
+    begin_partition_at(child, record, batch);
     written = written.and_then([&] { return write(batch, holders_of(child)); });
   }
   return written;

@@ -13,6 +13,16 @@ constexpr std::size_t kRestoreBytes = std::size_t{8} << 20;  // of log read at o
 
 }  // namespace
 
+void add_empty_log(PartitionId id, Index applied, Term term, store::Batch& batch) {
+  batch.operations.emplace_back(store::ResetLog{id, applied, term});
+  batch.operations.emplace_back(store::PutHardState{id, {term, NodeId(), applied}});
+}
+
+void begin_partition_at(PartitionId id, const kv::Machine::Record& record, store::Batch& batch) {
+  batch.operations.emplace_back(store::PutPartition{id, kv::Machine::encode(record)});
+  add_empty_log(id, record.applied, record.term, batch);
+}
+
 Result<void> load_checkpoint(const store::Store& store, const kv::Options& options,
                              std::size_t room, AppliedState& state, raft::Restored& restored) {
   state.machine = std::make_unique<kv::Machine>(state.id, options);

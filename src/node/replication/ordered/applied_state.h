@@ -23,6 +23,9 @@ struct AppliedState {
   std::optional<Bytes> first_record = {};
 };
 
+void add_empty_log(PartitionId id, Index applied, Term term, store::Batch& batch);
+// Stores the record of a partition that begins with that state, and an empty log.
+void begin_partition_at(PartitionId id, const kv::Machine::Record& record, store::Batch& batch);
 // Loads the last checkpoint. Values beyond `room` bytes of memory stay on disk.
 Result<void> load_checkpoint(const store::Store& store, const kv::Options& options,
                              std::size_t room, AppliedState& state, raft::Restored& restored);

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/mutant.h"
 #include "kv/base/kept_reply.h"
 #include "kv/machine/machine.h"
 #include "model/entry.h"
@@ -51,6 +52,9 @@ class Applier final : private kv::Observer {
   }
   // The last entry after which the state is as it is now. An open series has changed nothing.
   Index readable_index() const {
+    if (KVORUM_MUTANT(kSplitAppliesSeal) && next_seal()) {
+      return backlog_.back().index;
+    }
     return is_series_open(backlog_) ? backlog_.back().index : deps_.state.machine->applied();
   }
   // Whether the backlog has a series of this node's commands, or its beginning.
@@ -59,9 +63,13 @@ class Applier final : private kv::Observer {
   std::optional<BackupMarker> next_marker() const {
     return backlog_.empty() ? std::nullopt : BackupMarker::of(backlog_.front());
   }
+  // The same for the seal of a split.
+  std::optional<Seal> next_seal() const {
+    return backlog_.empty() ? std::nullopt : Seal::of(backlog_.front());
+  }
   Instant paused_until() const {
-    const auto marker = next_marker();
-    return marker ? deps_.gate.closed_until(deps_.state.id, *marker) : Instant::min();
+    return backlog_.empty() ? Instant::min()
+                            : deps_.gate.closed_until(deps_.state.id, backlog_.front());
   }
   bool is_paused() const { return deps_.runtime.now().mono < paused_until(); }
   // Committed and not applied.

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/mutant.h"
 #include "model/keyspaces/partitions.h"
 #include "node/base/options.h"
 #include "node/base/session/session.h"
@@ -24,7 +25,9 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   // the first placement, a new group may still need its leaving voters for its first election.
   const bool is_moving = keyspace != nullptr && keyspace->placement.complete != 0 &&
                          deps_.groups.residence(id, deps_.runtime.self()) != Residence::kResident;
-  if (is_moving && !earlier.last_index) {
+  // Neither had the child of a split, which begins with its parent's state.
+  const bool is_child = keyspace != nullptr && !keyspace->former_layouts.empty();
+  if ((is_moving || (is_child && !KVORUM_MUTANT(kSplitEmptyLeader))) && !earlier.last_index) {
     earlier.last_index = Index(1);
   }
   if (auto opened = partition->open(store, config, deps_.runtime.now(), earlier); !opened) {
@@ -33,7 +36,8 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
   if (is_moving && !partition->raft().votes()) {  // only a vote shows that its copy was finished
     partition->set_residence(Residence::kArriving);
   }
-  if (deleted_.contains(id)) {  // the log has seen this process's sequence numbers before
+  // The state may have this process's sequence numbers from an earlier replica, or from a parent.
+  if (deleted_.contains(id) || (is_child && !KVORUM_MUTANT(kSplitSameClient))) {
     partition->proposer().use_client(ClientId(deps_.runtime.random().next() | 1));
   }
   deps_.partitions.add(std::move(partition));
@@ -80,11 +84,13 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
 }
 
 void PartitionLifecycle::close_dropped() {
-  // A numbered database may have been dropped and created again, with new partitions.
+  // A numbered database may have been dropped and created again, with new partitions. No request
+  // refers to the parent of a split any more, although its terms may name it.
   const auto uses_dropped = [this](const Pending& pending) {
-    return deps_.metadata.is_dropped(pending.request->receipt().partition);
+    const auto id = pending.request->receipt().partition;
+    return deps_.metadata.is_dropped(id) && deps_.metadata.keyspaces().successor_of(id) == nullptr;
   };
-  for (auto* session : deps_.sessions.select_with_hosted([&](const Session& one) {
+  for (auto* session : deps_.sessions.select_with_lanes([&](const Session& one) {
          return deps_.metadata.keyspaces().find(one.keyspace) == nullptr ||
                 std::any_of(one.queue.begin(), one.queue.end(), uses_dropped);
        })) {

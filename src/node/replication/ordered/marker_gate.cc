@@ -10,6 +10,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kMarkerPrefix = "backup";
+constexpr ByteView kSealPrefix = "seal";
 // A marker that commits late finds its pause over, instead of starting another one.
 constexpr Duration kMarkerMemory = 60s;
 
@@ -33,6 +34,21 @@ std::optional<BackupMarker> BackupMarker::decode(ByteView payload) {
   return reader.done() && marker.pause <= kMaxPause ? std::optional(marker) : std::nullopt;
 }
 
+Bytes Seal::encode() const {
+  Bytes payload(kSealPrefix);
+  put_fixed(payload, first_child.value());
+  return payload;
+}
+
+std::optional<Seal> Seal::decode(ByteView payload) {
+  if (!payload.starts_with(kSealPrefix)) {
+    return std::nullopt;
+  }
+  Reader reader(payload.substr(kSealPrefix.size()));
+  const Seal seal{PartitionId(reader.fixed<PartitionId::rep>())};
+  return reader.done() ? std::optional(seal) : std::nullopt;
+}
+
 void MarkerGate::on_committed(PartitionId partition, const BackupMarker& marker) {
   const auto now = runtime_.now().mono;
   std::erase_if(seen_, [now](const auto& one) { return one.second.until + kMarkerMemory < now; });
@@ -43,6 +59,23 @@ void MarkerGate::on_committed(PartitionId partition, const BackupMarker& marker)
 bool MarkerGate::is_complete(std::uint64_t id) const {
   const auto seen = seen_.find(id);
   return seen != seen_.end() && seen->second.partitions.size() >= seen->second.expected;
+}
+
+// A table that does not know the children yet may be older than the split. One that has switched
+// closes the parent.
+bool MarkerGate::stops_at(const Seal& seal) const {
+  return metadata_.is_reserved(seal.first_child) ||
+         seal.first_child >= metadata_.keyspaces().next_partition ||
+         KVORUM_MUTANT(kSplitStaysSealed);
+}
+
+Instant MarkerGate::closed_until(PartitionId partition, ByteView payload) const {
+  if (const auto marker = BackupMarker::decode(payload)) {
+    return closed_until(partition, *marker);
+  }
+  const auto seal = Seal::decode(payload);
+  return seal && stops_at(*seal) && !KVORUM_MUTANT(kSplitPassesSeal) ? Instant::max()
+                                                                     : Instant::min();
 }
 
 Instant MarkerGate::closed_until(PartitionId partition, const BackupMarker& marker) const {

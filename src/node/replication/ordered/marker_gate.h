@@ -1,6 +1,8 @@
 // A backup logs a marker in every ordered partition. No node applies a marker, or anything after
 // it, until all of them are committed. So whatever a client does after it has seen the effect of a
 // later entry comes after the markers too, and the states before them are a consistent cut.
+//
+// A split logs a seal in each parent. No node applies it unless that split is cancelled.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +11,7 @@
 #include <set>
 
 #include "model/entry.h"
+#include "node/base/cluster/metadata.h"
 #include "node/base/runtime.h"
 
 namespace kvorum::node {
@@ -31,9 +34,22 @@ struct BackupMarker {
   }
 };
 
+struct Seal {
+  PartitionId first_child;  // Split::first_child, which identifies the attempt
+
+  // The payload of an empty entry.
+  Bytes encode() const;
+  static std::optional<Seal> decode(ByteView payload);
+  static std::optional<Seal> of(const Entry& entry) {
+    return entry.type == EntryType::kEmpty ? decode(*entry.payload) : std::nullopt;
+  }
+  friend bool operator==(const Seal&, const Seal&) = default;
+};
+
 class MarkerGate {
  public:
-  explicit MarkerGate(const Runtime& runtime) : runtime_(runtime) {}
+  MarkerGate(const Runtime& runtime, const Metadata& metadata)
+      : runtime_(runtime), metadata_(metadata) {}
 
   void on_committed(PartitionId partition, const BackupMarker& marker);
   // Whether this node knows that the marker is committed in all its partitions.
@@ -41,8 +57,11 @@ class MarkerGate {
   bool is_committed(std::uint64_t id, PartitionId partition) const {
     return seen_.contains(id) && seen_.at(id).partitions.contains(partition);
   }
-  // The partition may not apply the marker before this time.
-  Instant closed_until(PartitionId partition, const BackupMarker& marker) const;
+  // The partition may not apply the entry before this time.
+  Instant closed_until(PartitionId partition, const Entry& entry) const {
+    return entry.type == EntryType::kEmpty ? closed_until(partition, *entry.payload)
+                                           : Instant::min();
+  }
 
   // For a node that captures them: these partitions also wait at the marker until released.
   void hold(std::uint64_t id, std::set<PartitionId> partitions, Instant until);
@@ -62,7 +81,12 @@ class MarkerGate {
     Instant until;
   };
 
+  Instant closed_until(PartitionId partition, ByteView payload) const;
+  Instant closed_until(PartitionId partition, const BackupMarker& marker) const;
+  bool stops_at(const Seal& seal) const;
+
   const Runtime& runtime_;
+  const Metadata& metadata_;
   std::map<std::uint64_t, Seen> seen_;
   std::map<std::uint64_t, Held> held_;
 };

@@ -36,7 +36,7 @@ OrderedModule::OrderedModule(const Deps& deps)
                   balancer, groups}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.partitions}),
-      marker_gate(deps.runtime),
+      marker_gate(deps.runtime, deps.cluster.metadata),
       partition_deps{deps.runtime,
                      deps.disk,
                      deps.memory,

@@ -101,17 +101,6 @@ void Partition::set_residence(Residence residence) {
   residence_ = residence;
 }
 
-void Partition::discard_keys() {
-  if (loader_) {
-    deps_.memory.discard(loader_->take());
-    loader_.reset();
-  }
-  if (!is_locked()) {
-    auto empty = std::make_unique<kv::Machine>(id(), deps_.runtime.options().kv);
-    deps_.memory.discard(std::exchange(state_.machine, std::move(empty)));
-  }
-}
-
 std::optional<Instant> Partition::progress_of(ConnId owner) {
   const auto at = worker_.applied_at();
   if (integrity_.quarantined() ||
@@ -283,8 +272,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   paused_ = applier_.is_paused();
   pause_.set(paused_ ? applier_.paused_until() : Instant::max());
   const auto is_awaited_marker = [&](const Entry& entry) {
-    const auto marker = BackupMarker::of(entry);
-    return marker && now.mono < deps_.marker_gate.closed_until(id(), *marker);
+    return now.mono < deps_.marker_gate.closed_until(id(), entry);
   };
   worker_.defer_read_scripts(
       paused_ ||
@@ -467,56 +455,6 @@ void Partition::propose_expiry(Now now) {
       group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));
     }
   }
-}
-
-void Partition::install_new_state(Output& out, store::Batch& batch) {
-  if (std::ranges::any_of(effects_.snapshot_writes, &raft::SnapshotWrite::last)) {
-    CHECK(!loader_, "Raft ignores snapshots during a load");
-    worker_.finish();
-    if (auto* const writer = checkpointer_.writer()) {  // it must not overwrite the snapshot
-      log_.add_checkpoint(writer->abandon(batch));
-    }
-  } else if (const auto& installed = effects_.installed) {
-    deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at index {}",
-                                                   id().value(), installed->index.value()));
-    worker_.finish();
-    state_.config = installed->config;
-    begin_load(snapshots_.take(installed->index), {}, out);
-  } else if (auto repaired = integrity_.take_repaired()) {
-    worker_.finish();
-    CHECK(raft::decode(repaired->checkpoint.record.config, state_.config),
-          "the repair has validated it");
-    begin_load(std::move(repaired->checkpoint), std::move(repaired->backlog), out);
-  }
-  if (loader_) {
-    CHECK(is_locked() || id() == kMetaPartition, "the freed keys of partition {} can be read",
-          id().value());
-    loader_->advance(out);
-    if (loader_->is_done()) {
-      finish_load();
-    }
-  }
-}
-
-void Partition::begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlog, Output& out) {
-  if (id() != kMetaPartition && !KVORUM_MUTANT(kReadWhileLoading)) {
-    worker_.lock_for_load();
-  }
-  applier_.backlog() = std::move(backlog);
-  checkpointer_.retention().on_log_replaced();
-  loader_.emplace(deps_.runtime, deps_.memory, state_, std::move(checkpoint), on_timer(), out);
-}
-
-void Partition::finish_load() {
-  worker_.finish();
-  deps_.memory.discard(std::exchange(state_.machine, loader_->take()));
-  loader_.reset();
-  integrity_.on_state_replaced();
-  cold_.on_state_replaced();
-  read_index_.on_applied(state_.machine->applied());
-  checkpointer_.on_state_replaced();
-  applier_.on_state_replaced();
-  events_.on_state_replaced();
 }
 
 void Partition::note_markers() {

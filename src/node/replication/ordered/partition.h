@@ -77,6 +77,11 @@ class Partition {
                     const raft::Tombstone& deleted = {});
   // Before it is dropped: lets its keys be freed in slices.
   void discard_keys();
+  // Leaves it an empty machine. It must not be locked.
+  std::unique_ptr<kv::Machine> take_machine();
+  // Begins to load the child of a split, which was opened without its keys.
+  void inherit(const kv::Machine::Record& record, const LogClock& clock,
+               std::shared_ptr<HandedState> handed, Output& out);
 
   PartitionId id() const { return state_.id; }
   Residence residence() const { return residence_; }
@@ -235,7 +240,8 @@ class Partition {
   bool accepts_entries() const;
   // From a finished snapshot or repair.
   void install_new_state(Output& out, store::Batch& batch);
-  void begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlog, Output& out);
+  void begin_load(CopiedCheckpoint checkpoint, std::deque<Entry> backlog, Output& out,
+                  std::shared_ptr<HandedState> handed = nullptr);
   void finish_load();
   void propose(Output& out, Now now);
   void propose_marker(Now now);

@@ -267,7 +267,7 @@ struct PartitionTest : ClusterFixture {
   DiskBudget disk{runtime};
   MemoryBudget memory{runtime};
   FakeListener listener{connections};
-  MarkerGate gate{runtime};
+  MarkerGate gate{runtime, cluster.metadata};
   PartitionLists lists;
   Partition::Deps deps{runtime,
                        disk,

@@ -36,6 +36,7 @@ class RaftGroup {
   PartitionId id() const { return id_; }
   raft::Raft& raft() const { return *core_; }
   const LogClock& clock() const { return clock_; }
+  void continue_clock(const LogClock& earlier) { clock_ = earlier; }
   // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
   Now log_now(Now now);
   void advance_clock(Now now);

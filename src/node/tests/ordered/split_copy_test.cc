@@ -5,7 +5,7 @@
 #include "kv/machine/machine.h"
 #include "model/cluster/meta.h"
 #include "model/keys.h"
-#include "node/tests/test_cluster.h"
+#include "node/tests/split_reports.h"
 
 namespace kvorum::node::split_copy_test {
 namespace {
@@ -35,7 +35,7 @@ class SplitCopy : public testing::Test {
  protected:
   explicit SplitCopy(const std::function<void(Options&)>& tune = [](Options&) {})
       : cluster_(3, 1, [tune](Options& options) {
-          options.preview = options.faults = true;
+          options.faults = true;
           options.checkpoint_interval = kInterval;
           options.log_keep_bytes = 1;
           options.kv.chunk_bytes = 256;
@@ -49,6 +49,7 @@ class SplitCopy : public testing::Test {
     const auto table = cluster_.node(1).node->machine(kMetaPartition)->get(kKeyspacesRowKey);
     child_ids_ = {decode_keyspaces(table.value()).value().next_partition, 4};
     fill();
+    withhold_reports(cluster_, CopyState::kReady);
   }
 
   void write(const std::string& line) {
@@ -131,7 +132,11 @@ class SplitCopy : public testing::Test {
     return records_of(*target, child_ids_, generation);
   }
 
-  std::string description() { return cluster_.ask(1, "KV.KEYSPACE DESCRIBE main"); }
+  // From a node that gets all reports.
+  std::string description() {
+    const bool leads = cluster_.node(1).node->group(kMetaPartition)->leader() == NodeId(1);
+    return cluster_.ask(leads ? 3 : 1, "KV.KEYSPACE DESCRIBE main");
+  }
   void await(const std::string& text) {
     for (int i = 0; i < 100 && !description().contains(text); ++i) {
       cluster_.run_for(200ms);

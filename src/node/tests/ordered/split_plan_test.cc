@@ -2,6 +2,7 @@
 #include "node/control/split/change.h"
 #include "node/control/split/report.h"
 #include "node/tests/placement_fixture.h"
+#include "node/tests/split_reports.h"
 
 namespace kvorum::node::split_plan_test {
 
@@ -12,13 +13,11 @@ using testing::StartsWith;
 
 // `main` has one partition. With four, the keys b, c, d and a would each have their own.
 struct SplitPlan : PlacementFixture {
-  void SetUp() override { start_preview(3); }
-  void start_preview(std::uint32_t count, std::uint32_t partitions = 1) {
-    start(count, [partitions](Options& options) {
-      options.preview = true;
-      options.main.partitions = partitions;
-    });
+  void SetUp() override { start_with(3); }
+  void start_with(std::uint32_t count, std::uint32_t partitions = 1) {
+    start(count, [partitions](Options& options) { options.main.partitions = partitions; });
     settle();
+    withhold_reports(*cluster, CopyState::kReady);
   }
   std::string split(const std::string& rest, std::uint32_t at = 1) {
     return cluster->ask(at, "KV.KEYSPACE SPLIT main " + rest);
@@ -122,7 +121,7 @@ TEST_F(SplitPlan, ASortIsCountedIfItsOptionsLeaveThePartition) {
 }
 
 TEST_F(SplitPlan, CommandsThatFailAlreadyAreNotCounted) {
-  start_preview(3, 2);
+  start_with(3, 2);
   ASSERT_EQ(split("PLAN partitions=4"), "OK");
   EXPECT_THAT(cluster->ask(1, "MSET a 1 b 1"), StartsWith("-CROSSSLOT"));
   expect_counts(0, 0);
@@ -193,13 +192,11 @@ TEST_F(SplitPlan, ForceOverridesNeitherAFeedNorAMissingMember) {
   expect_refusal("START FORCE", "node 3 is unreachable");
 }
 
-TEST_F(SplitPlan, ItNeedsThePreviewAndAnAdministrator) {
+TEST_F(SplitPlan, ItNeedsAnAdministrator) {
   ASSERT_EQ(cluster->ask(1, "ACL SETUSER u on nopass ~* +@all -@admin"), "OK");
   TestClient user(*cluster, 1, "main");
   ASSERT_EQ(user.ask("AUTH u any"), "OK");
   EXPECT_THAT(user.ask("KV.KEYSPACE SPLIT main CANCEL"), StartsWith("-NOPERM"));
-  start(3);
-  expect_refusal("PLAN partitions=8", "--preview");
 }
 
 TEST_F(SplitPlan, EachAttemptReservesNewIdsThatNoNodeOpens) {
@@ -263,11 +260,12 @@ TEST_F(SplitPlan, ARestoreRemovesThePlan) {
 
 TEST(SplitRecord, ATableWithAMalformedSplitIsRejected) {
   const Bytes table = "2 1 6\n0 main ordered 1 1\n";
-  const auto valid = table + "+split 2 4 transaction copy 2 1 0 %\n";
+  const auto valid = table + "+split 2 4 transaction copy 2 1 0 0 %\n";
   EXPECT_EQ(encode(decode_keyspaces(table).value_or(KeyspaceTable())), table);
   EXPECT_EQ(encode(decode_keyspaces(valid).value_or(KeyspaceTable())), valid);
-  for (const auto* line : {"2 4 transaction copy 0 1 0 %", "2 9 transaction copy 2 1 0 %",
-                           "2 4 transaction other 2 1 0 %", "2 4 transaction copy 2 x 0 %", "2"}) {
+  for (const auto* line :
+       {"2 4 transaction copy 0 1 0 0 %", "2 9 transaction copy 2 1 0 0 %",
+        "2 4 transaction other 2 1 0 0 %", "2 4 transaction copy 2 x 0 0 %", "2"}) {
     EXPECT_FALSE(decode_keyspaces(table + "+split " + line + "\n")) << line;
   }
 }

@@ -1,5 +1,7 @@
 #include "node/replication/ordered/checkpoint/state_loader.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -20,7 +22,7 @@ constexpr std::size_t kMaxWaitingEntryBytes = std::size_t{64} << 20;
 }  // namespace
 
 StateLoader::StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedState& state,
-                         CopiedCheckpoint checkpoint, Timer::Callback on_timer, Output& out)
+                         CopiedCheckpoint checkpoint, Timer::Callback on_timer)
     : runtime_(runtime),
       memory_(memory),
       state_(state),
@@ -33,8 +35,36 @@ StateLoader::StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedSt
   if (is_freeing_ && !KVORUM_MUTANT(kTwoKeyTables)) {
     state_.machine->drop_keys();
   }
+}
+
+void StateLoader::begin(std::shared_ptr<HandedState> handed, Output& out) {
+  handed_ = std::move(handed);
+  is_freeing_ = is_freeing_ && handed_ == nullptr;
+  if (handed_ == nullptr || !handed_->is_coming) {
+    open_cursor(out);
+  }
+}
+
+void StateLoader::open_cursor(Output& out) const {
   out.disk.emplace_back(CursorJob{
-      .id = id_, .partition = state.id, .max_bytes = kLoadSliceBytes, .peer = runtime.self()});
+      .id = id_, .partition = state_.id, .max_bytes = kLoadSliceBytes, .peer = runtime_.self()});
+}
+
+void StateLoader::take_handed(Output& out) {
+  if (handed_->machine == nullptr) {
+    return;
+  }
+  is_done_ = handed_->machine->state_digest() == checkpoint_.digests.state;
+  if (is_done_) {
+    machine_ = std::move(handed_->machine);
+    return;
+  }
+  runtime_.log(LogLevel::kError,
+               fmt::format("partition {}: its keys in memory do not match their digest; loading "
+                           "them from the disk",
+                           state_.id.value()));
+  *handed_ = {};
+  open_cursor(out);
 }
 
 void StateLoader::on_read(CursorDone done) {
@@ -57,6 +87,9 @@ void StateLoader::pause_for(Duration usual) {
 }
 
 void StateLoader::advance(Output& out) {
+  if (handed_ != nullptr && handed_->is_coming) {
+    return take_handed(out);
+  }
   if (pause_.is_set() && !pause_.is_due(runtime_.now().mono)) {
     return;
   }

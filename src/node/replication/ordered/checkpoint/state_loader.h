@@ -20,11 +20,19 @@
 
 namespace kvorum::node {
 
+// The first state of a split's child. Whoever sets `machine` wakes the partition.
+struct HandedState {
+  bool is_coming = false;  // or else it is only on the disk
+  std::unique_ptr<kv::Machine> machine;
+};
+
 class StateLoader {
  public:
   // The checkpoint must be on disk.
   StateLoader(Runtime& runtime, const MemoryBudget& memory, AppliedState& state,
-              CopiedCheckpoint checkpoint, Timer::Callback on_timer, Output& out);
+              CopiedCheckpoint checkpoint, Timer::Callback on_timer);
+  // If a state is handed over, it reads the disk only if that has a wrong digest.
+  void begin(std::shared_ptr<HandedState> handed, Output& out);
 
   void on_read(CursorDone done);
   // Does one slice. Stops the node if the disk returns other records than it was given.
@@ -33,6 +41,7 @@ class StateLoader {
   bool has_work() const {
     return !pause_.is_set() && (is_freeing_ || arrived_ || !records_.empty());
   }
+  bool is_inherited() const { return handed_ != nullptr; }
   bool is_done() const { return is_done_; }
   std::unique_ptr<kv::Machine> take() { return std::move(machine_); }
 
@@ -47,6 +56,8 @@ class StateLoader {
   std::uint64_t total_bytes() const { return checkpoint_.bytes; }
 
  private:
+  void open_cursor(Output& out) const;
+  void take_handed(Output& out);
   void read_on(CursorDone done, Output& out);
   bool load_records();
   std::size_t max_waiting_bytes() const;
@@ -59,6 +70,7 @@ class StateLoader {
   std::uint64_t id_;  // of its jobs
   Timer pause_;
   std::unique_ptr<kv::Machine> machine_;
+  std::shared_ptr<HandedState> handed_;
   std::size_t old_key_bytes_;
   std::uint64_t loaded_bytes_ = 0;
   std::optional<CursorDone> arrived_;
