@@ -1,11 +1,12 @@
-// BullMQ for tests/e2e/applications/shared_cluster_test.py. Arguments: the scenario and a port.
+// BullMQ beside other applications. usage: shared_queue.js steady|full PORT [DATABASE PREFIX]
 // It prints a line when it is ready, and takes the end of its input as the signal to finish.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 
-const connection = { host: "127.0.0.1", port: Number(process.argv[3]), db: 2 };
+const [scenario, port, database = 2, prefix = "bull"] = process.argv.slice(2);
+const connection = { host: "127.0.0.1", port: Number(port), db: Number(database) };
 const JOBS = 20;
 const PAUSE_MS = 50;
 
@@ -14,9 +15,9 @@ function fail(error) {
   process.exit(1);
 }
 
-const openQueue = (name) => new Queue(name, { connection }).on("error", fail);
+const openQueue = (name) => new Queue(name, { connection, prefix }).on("error", fail);
 const openWorker = (name, perform, options) =>
-  new Worker(name, perform, { connection, ...options }).on("error", fail);
+  new Worker(name, perform, { connection, prefix, ...options }).on("error", fail);
 
 function signalReady() {
   console.log("ready");
@@ -62,5 +63,5 @@ async function full() {
   await assert.rejects(worked.add("job", {}), /OOM/, "the database was full throughout");
 }
 
-await { steady, full }[process.argv[2]]().catch(fail);
+await { steady, full }[scenario]().catch(fail);
 process.exit(0);
