@@ -137,7 +137,7 @@ class Processes:
 
     name = ""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.base = free_base_port()
         self.dir = tempfile.mkdtemp(prefix=f"{self.name}-")
         self.members = {}
@@ -145,7 +145,7 @@ class Processes:
     def port(self, node: int) -> int:
         return self.base + node - 1
 
-    def folder(self, node):
+    def folder(self, node: int) -> str:
         folder = os.path.join(self.dir, str(node))
         os.makedirs(folder, exist_ok=True)
         return folder
