@@ -265,17 +265,17 @@ RunResult run_recovery(Admin& admin, const Surveys& shown, bool salvage) {
         }
         return apply_choice(admin, id, choice);
       })
-      .and_then([&](const Surveys& frozen) -> Result<Surveys> {
+      .and_then([&](const Surveys& frozen) -> RunResult {
         const auto plan = node::RecoveryPlan::of(frozen);
         if (!std::ranges::includes(emptied, plan.emptied)) {
           return fail(ErrorCode::kGeneric, "more partitions are lost than were listed");
         }
         // A survivor takes over without votes, so all earlier leases must end first.
         std::this_thread::sleep_for(kLeaseTimeout);
-        return run_step(admin, {"COMMIT", id, plan.encode()});
-      })
-      .and_then(
-          [&](const Surveys& planned) { return await_leaders(admin, formation, choice, planned); });
+        return run_step(admin, {"COMMIT", id, plan.encode()}).and_then([&](const Surveys&) {
+          return await_leaders(admin, formation, choice, frozen);
+        });
+      });
 }
 
 RunResult recover_once(Admin& admin, const RecoverFlags& flags) {

@@ -178,7 +178,13 @@ void RecoveryCompletion::propose_members(const Pending& pending) const {
   }
   const auto id = fmt::format("{:016x}", pending.id.value());
   deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());
-  deps_.partitions.propose(TableUpdate(known, table).command(), ConnId());
+  TableUpdate update(known, table);
+  // The node that offered a switch may be lost by now, with the only log that had it.
+  auto row = deps_.partitions.machine().get(kKeyspacesRowKey).value_or(Bytes());
+  if (lacks_switch(decode_keyspaces(row).value_or(KeyspaceTable()), known)) {
+    update.expected = std::move(row);
+  }
+  deps_.partitions.propose(update.command(), ConnId());
 }
 
 }  // namespace kvorum::node

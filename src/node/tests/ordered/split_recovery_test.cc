@@ -76,6 +76,22 @@ class SplitRecovery : public PlacementFixture {
   }
 };
 
+TEST_F(SplitRecovery, ASwitchThatOnlyASurveyBroughtOutlivesItsSender) {
+  start(3, [](Options& options) { options.main.partitions = 1; });
+  start_split(4);
+  const auto sender = leader(0);
+  const auto survivor = sender % 3 + 1;
+  await_phase(survivor, SplitPhase::kSeal);
+  cluster->deaf.insert({NodeId(survivor), kMetaPartition});
+  ASSERT_TRUE(cluster->run_until([&] { return has_switched(sender); }));
+  call(survivor, {"KV.RECOVER", "SURVEY"});
+  cluster->run_for(500ms);
+  keep_only({survivor});
+  ASSERT_FALSE(has_switched(survivor));
+  EXPECT_EQ(recover(), 1);
+  EXPECT_EQ(main_at(survivor).partitions, 4U);
+}
+
 // Whether the survivor leads group 0, and whether it restarts before the recovery.
 class OneSurvivor : public SplitRecovery,
                     public testing::WithParamInterface<std::tuple<bool, bool>> {
@@ -167,7 +183,7 @@ TEST_F(TwoSurvivors, TheOneThatMissedTheSwitchKeepsItsChildren) {
   ASSERT_TRUE(cluster->run_until([&] { return has_switched(first_); }));
   keep_only({first_, second_});
   ASSERT_FALSE(has_switched(second_));
-  EXPECT_THAT(call(any(), {"KV.RECOVER", "SURVEY"}), HasSubstr("is finishing a split"));
+  EXPECT_THAT(call(second_, {"KV.RECOVER", "SURVEY"}), HasSubstr("is finishing a split"));
   EXPECT_EQ(recover(), 1);
   EXPECT_EQ(main_at(second_).partitions, 2 * kPartitions);
 }
