@@ -63,6 +63,24 @@ bool has_writes_in_progress(const Session& session) {
   });
 }
 
+// Until the children of a split have loaded their keys, each counts an equal share of its parent.
+std::optional<MemoryPool::Usage> inherited_usage(
+    const Keyspace& keyspace, PartitionId id,
+    const std::map<PartitionId, MemoryPool::Usage>& known) {
+  if (keyspace.former_layouts.empty()) {
+    return std::nullopt;
+  }
+  const auto& layout = keyspace.former_layouts.back();
+  const auto parent = known.find(ancestor_of(keyspace, id, layout));
+  if (parent == known.end()) {
+    return std::nullopt;
+  }
+  const auto children = keyspace.partitions / layout.partitions;
+  const auto& usage = parent->second;
+  return MemoryPool::Usage{usage.bytes / children, usage.keys / children,
+                           usage.candidates / children};
+}
+
 }  // namespace
 
 struct MemoryLimit::Write {
@@ -144,7 +162,8 @@ void MemoryLimit::measure_all() {
   const auto add = [&](const Keyspace& keyspace, MemoryPool& pool) {
     for (const auto id : partitions_of(keyspace)) {
       const auto* const replica = deps_.partitions.find(id);
-      pool.add_partition(id, replica != nullptr ? known[id] : MemoryPool::Usage(),
+      const auto last = replica != nullptr ? known[id] : MemoryPool::Usage();
+      pool.add_partition(id, inherited_usage(keyspace, id, known).value_or(last),
                          deps_.groups.find(id));
       if (replica != nullptr) {
         pool.measure(*replica);
