@@ -53,19 +53,13 @@ SplitHold::SplitHold(const Deps& deps)
 }
 
 void SplitHold::on_metadata() {
-  const auto known = std::exchange(first_partitions_, {});
-  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
-    first_partitions_[keyspace.id] = keyspace.first_partition;
-    is_active_ = is_active_ || is_in_holding_phase(keyspace);
-    // A snapshot of group 0 can bring the switch without the phases before it.
-    if (const auto last = known.find(keyspace.id);
-        last != known.end() && keyspace.had(last->second)) {
-      is_active_ = true;
-      openings_[keyspace.id] = {deps_.runtime.now().mono + deps_.runtime.options().request_timeout};
-      begin(keyspace);
-      parents_.detach(keyspace);
-      holds_[keyspace.id] = hold_queued(keyspace.id);
-    }
+  is_active_ = true;  // until advance() finds nothing to hold
+  // A snapshot of group 0 can bring the switch without the phases before it.
+  for (const auto* const keyspace : deps_.metadata.switched()) {
+    openings_[keyspace->id] = {deps_.runtime.now().mono + deps_.runtime.options().request_timeout};
+    begin(*keyspace);
+    parents_.detach(*keyspace);
+    holds_[keyspace->id] = hold_queued(keyspace->id);
   }
 }
 

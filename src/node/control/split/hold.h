@@ -76,9 +76,8 @@ class SplitHold {
   Deps deps_;
   ParentRequests parents_;
   CommandGate gate_;
-  std::map<KeyspaceId, PartitionId> first_partitions_;  // as of the last table
-  std::map<KeyspaceId, std::vector<ConnId>> holds_;     // with the result of hold_queued()
-  std::map<KeyspaceId, Opening> openings_;              // after the switch
+  std::map<KeyspaceId, std::vector<ConnId>> holds_;  // with the result of hold_queued()
+  std::map<KeyspaceId, Opening> openings_;           // after the switch
   std::optional<Instant> leaderless_since_;
   Timer timeout_{deps_.runtime.timers()};
   bool is_active_ = false;

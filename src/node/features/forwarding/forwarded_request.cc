@@ -456,16 +456,36 @@ std::optional<Error> ForwardedRequest::on_keyspace_dropped(Session& session, boo
   return deps_.cluster.keyspaces.missing();
 }
 
-Request::AfterSplit ForwardedRequest::on_split(Session&, bool) {
+Request::AfterSplit ForwardedRequest::on_split(Session& session, bool) {
   const auto is_returned = [](const LaneCall& call) {
     return call.result.type == ReplyHead::Type::kReturned;
   };
+  const auto may_repeat = [&](const ForwardedRequest& one) {
+    return one.access == Access::kWrite ? std::ranges::all_of(one.calls_, is_returned)
+                                        : std::ranges::any_of(one.calls_, is_returned);
+  };
+  // Repeating a divided read would put it after a later request that has run in one of its
+  // partitions.
+  const auto is_overtaken = [&] {
+    for (auto i = session.started; i > 0 && session.queue[i - 1].request.get() != this; --i) {
+      const auto& request = *session.queue[i - 1].request;
+      if (!request.is_forwarded()) {
+        continue;
+      }
+      const auto& later = static_cast<const ForwardedRequest&>(request);
+      if (!may_repeat(later) && std::ranges::any_of(later.calls_, [this](const LaneCall& call) {
+            return result_in(call.partition) != nullptr;
+          })) {
+        return true;
+      }
+    }
+    return false;
+  };
   if (!calls_.empty()) {
     const bool is_divided = form_ == Form::kByKeys || form_ == Form::kEverywhere;
-    const bool repeats = access == Access::kWrite ? std::ranges::all_of(calls_, is_returned)
-                                                  : std::ranges::any_of(calls_, is_returned);
-    if (!repeats || !reply_.empty() || (is_divided && saved_command.empty()) ||
-        !std::ranges::all_of(calls_, &LaneCall::is_done)) {
+    if (!may_repeat(*this) || !reply_.empty() || (is_divided && saved_command.empty()) ||
+        !std::ranges::all_of(calls_, &LaneCall::is_done) ||
+        (!std::ranges::all_of(calls_, is_returned) && is_overtaken())) {
       return AfterSplit::kStays;
     }
     if (!is_divided) {

@@ -18,10 +18,7 @@ constexpr PartitionId kFirstParent(1);
 // `main` has one partition. With four, the keys b, c, d and a each have their own.
 struct Holding : PlacementFixture {
   void start_with(std::uint32_t count) {
-    start(count, [](Options& options) {
-      options.preview = true;
-      options.main.partitions = 1;
-    });
+    start(count, [](Options& options) { options.main.partitions = 1; });
     settle();
   }
   TestClient plain(std::uint32_t at) { return {*cluster, at, "0"}; }
