@@ -1,7 +1,5 @@
 """The tables of the benchmark pages, most of them from the cells of bench/peers.py."""
 
-import datetime
-import os
 import pathlib
 import re
 from collections.abc import Iterator, Sequence
@@ -33,12 +31,10 @@ def markdown(head: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str
 
 
 def write_section(page: pathlib.Path, name: str, lines: Sequence[str]) -> None:
-    """Replaces the text between <!-- name --> and <!-- /name -->, and names the machine."""
-    model = re.findall(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    machine = f"{os.cpu_count()} cores" + (f" ({model[0]})" if model else "")
+    """Replaces the text between <!-- name --> and <!-- /name -->."""
     before, _, after = re.split(rf"(?s)(?<=<!-- {name} -->\n)(.*)(?=<!-- /{name} -->)",
                                 page.read_text("utf-8"))
-    text = "\n".join([f"{machine}, {datetime.date.today()}:", "", *lines])
+    text = "\n".join(lines)
     page.write_text(f"{before}\n{text}\n\n{after}", "utf-8")
 
 

@@ -71,10 +71,14 @@ class Row:
         """Ours : theirs, of each round."""
         return [a / b for a, b in zip(self.ours, self.theirs, strict=False)]
 
+    def ratio(self):
+        """Of the medians, which the tables show."""
+        return statistics.median(self.ours) / statistics.median(self.theirs)
+
     def reached(self):
         if self.aim is None or not self.theirs:
             return ""
-        ratio = statistics.median(self.ratios())
+        ratio = self.ratio()
         return "yes" if (ratio >= self.aim if self.unit == "/s" else ratio <= self.aim) else "no"
 
 
@@ -384,7 +388,7 @@ def cells(row):
     if row.theirs:
         theirs = number(statistics.median(row.theirs), row.unit)
         ratios = row.ratios()
-        ratio = f"{statistics.median(ratios):.2f} ({min(ratios):.2f}..{max(ratios):.2f})"
+        ratio = f"{row.ratio():.2f} ({min(ratios):.2f}..{max(ratios):.2f})"
     if row.aim is not None:
         aim = f"{'≥' if row.unit == '/s' else '≤'} {row.aim:g}"
     return [row.work, number(statistics.median(row.ours), row.unit), p50[0], row.peer, theirs,
@@ -402,20 +406,19 @@ def table(rows):
                      .rstrip() for line in lines)
 
 
-def lines_of_page(run, told, part):
-    """Yields the Markdown of one part's section."""
+def stamp(told):
+    """Yields the lines that say when, where and with what the run was made."""
     busy = ": the machine was not idle" if told["load_average_before"] > BUSY else ""
-    names = [system.name for system in (Ours, *PARTS[part])]
-    versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items()
-                         if name in names)
-    rounds = min(run.rounds, LONG_ROUNDS) if part in ("tail", "memory") else run.rounds
+    versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items())
     yield (f"{told['date']}, commit {told['commit']}, {versions}; {told['cores']} cores "
            f"({told['cpu']}), {told['file_system']}; load average before "
-           f"the run {told['load_average_before']:.2f}{busy}. Rounds: {rounds}.")
-    left_out = [name for name in told["left_out"] if name in names]
-    if left_out:
-        yield f"Not installed there, so left out: {', '.join(left_out)}."
-    yield ""
+           f"the run {told['load_average_before']:.2f}{busy}. Rounds: {told['rounds']}.")
+    if told["left_out"]:
+        yield f"Not installed there, so left out: {', '.join(told['left_out'])}."
+
+
+def lines_of_page(run, part):
+    """Yields the Markdown of one part's section."""
     if part == "tail":
         yield from (*tail.table(run.tail), "", *tail.notes(run.tail), "")
         yield "![Median and maximum latency of each 100 ms](../images/tail.svg)"
@@ -441,9 +444,9 @@ def write_text(path, text):
 def write_page(run, told):
     """Replaces the sections and plots of the parts that ran."""
     with open(PAGE, encoding="utf-8") as file:
-        text = file.read()
+        text = replaced(file.read(), "stamp", stamp(told))
     for part in run.parts:
-        text = replaced(text, part, lines_of_page(run, told, part))
+        text = replaced(text, part, lines_of_page(run, part))
     write_text(PAGE, text)
     readme_figures.write()
     if run.points:

@@ -123,7 +123,7 @@ def main() -> None:
                        workload(ports_of(redis), options.seconds)) for _ in range(options.rounds)]
             here, there = (statistics.median(rates) for rates in zip(*rounds))
             ratios = [first / second for first, second in rounds]
-            print(f"| {title} | {here:,.0f} | {there:,.0f} | {statistics.median(ratios):.2f} "
+            print(f"| {title} | {here:,.0f} | {there:,.0f} | {here / there:.2f} "
                   f"({min(ratios):.2f} to {max(ratios):.2f}) |", flush=True)
 
 

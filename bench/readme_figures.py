@@ -48,6 +48,16 @@ def speed_table() -> str:
     return "\n".join(lines)
 
 
+def same_guarantee_table() -> str:
+    rows = table_rows("benchmarks.md", "<!-- waitaof -->", END)
+    lines = ["| Request | Per second | Valkey with `WAITAOF` | Ratio |", "|---|---:|---:|---:|"]
+    for depth in (1, 16):
+        ours, theirs, ratio = rows[f"linearizable SET, 50 connections, P={depth}"]
+        name = WORKLOADS[f"linearizable SET, P={depth}"]
+        lines.append(f"| {name} | {rate(ours)} | {rate(theirs)} | {ratio.split()[0]}× |")
+    return "\n".join(lines)
+
+
 def etcd_paragraph() -> str:
     rows = table_rows("benchmarks.md", "<!-- peers -->", END)
     writes, reads = (rows[f"linearizable {command}, 64 clients"] for command in ("SET", "GET"))
@@ -78,6 +88,7 @@ def lost_jobs() -> str:
 def updated_readme() -> str:
     readme = (ROOT / "README.md").read_text()
     for marker, text in (("<!-- lost-jobs -->", lost_jobs()),
+                         ("<!-- waitaof -->", f"\n\n{same_guarantee_table()}\n\n"),
                          ("<!-- regions -->", f"\n\n{regions_table()}\n\n"),
                          ("<!-- figures -->", f"\n\n{speed_table()}\n\n{etcd_paragraph()}\n\n")):
         head, rest = readme.split(marker)
