@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "model/keyspaces/partitions.h"
+#include "node/control/split/hold.h"
 #include "node/replication/ordered/partition.h"
 
 namespace kvorum::node {

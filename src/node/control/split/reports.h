@@ -8,11 +8,12 @@
 #include "node/base/cluster/peer_reports.h"
 #include "node/base/cluster/report_sender.h"
 #include "node/control/split/counts.h"
-#include "node/control/split/hold.h"
 #include "node/control/split/report.h"
 #include "node/replication/ordered/partitions.h"
 
 namespace kvorum::node {
+
+class SplitHold;
 
 class SplitReports {
  public:

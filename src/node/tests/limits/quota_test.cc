@@ -10,9 +10,9 @@ using testing::Each;
 using testing::HasSubstr;
 using testing::StartsWith;
 
-class Quotas : public testing::Test {
+class ConnectionQuotas : public testing::Test {
  protected:
-  Quotas() : admin_((cluster_.wait_leader(), cluster_), 1, "main") {}
+  ConnectionQuotas() : admin_((cluster_.wait_leader(), cluster_), 1, "main") {}
 
   void give(const std::string& rules) {
     ASSERT_TRUE(cluster_.run_until([&] { return admin_.ask("ACL SETUSER bob " + rules) == "OK"; }));
@@ -27,7 +27,7 @@ class Quotas : public testing::Test {
   TestClient admin_;
 };
 
-TEST_F(Quotas, BoundConnectionsOfAUser) {
+TEST_F(ConnectionQuotas, BoundConnectionsOfAUser) {
   give("on >pw ~* +@all max-connections=2");
   TestClient one(cluster_, 1), two(cluster_, 1), three(cluster_, 1), other(cluster_, 2);
   EXPECT_EQ(one.ask("AUTH bob pw"), "OK");
@@ -42,7 +42,7 @@ TEST_F(Quotas, BoundConnectionsOfAUser) {
   EXPECT_EQ(three.ask("AUTH bob pw"), "OK");
 }
 
-TEST_F(Quotas, BoundConnectionsThatNeedNoLogin) {
+TEST_F(ConnectionQuotas, BoundConnectionsThatNeedNoLogin) {
   give("on >pw ~* +@all");
   EXPECT_EQ(admin_.ask("AUTH bob pw"), "OK");
   EXPECT_EQ(admin_.ask("ACL SETUSER default max-connections=1"), "OK");
@@ -63,7 +63,7 @@ TEST_F(Quotas, BoundConnectionsThatNeedNoLogin) {
   EXPECT_EQ(refused(), "rejected_connections:2");
 }
 
-TEST_F(Quotas, BoundCommandsOfASecond) {
+TEST_F(ConnectionQuotas, BoundCommandsOfASecond) {
   give("on >pw ~* +@all max-commands=3");
   TestClient bob(cluster_, 1, "main"), also(cluster_, 1, "main");
   EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
@@ -86,7 +86,7 @@ TEST_F(Quotas, BoundCommandsOfASecond) {
   EXPECT_THAT(bob.packet({"SET a 1", "SET a 1", "SET a 1", "SET a 1", "SET a 1"}), Each("OK"));
 }
 
-TEST_F(Quotas, BoundRepliesThatWaitForTheirReaders) {
+TEST_F(ConnectionQuotas, BoundRepliesThatWaitForTheirReaders) {
   give("on >pw ~* +@all max-unread=1000");
   TestClient bob(cluster_, 1, "main");
   EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
