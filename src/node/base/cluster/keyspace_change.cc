@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "model/keyspaces/partitions.h"
 #include "model/levels/level.h"
+#include "node/base/cluster/table_update.h"
 
 namespace kvorum::node {
 namespace {
@@ -22,7 +23,7 @@ bool flushes_all(const Keyspace& chosen, const Keyspace& other) {
 }
 
 Result<void> KeyspaceChange::start(Session& session, const Command&) {
-  const auto table = next_table();
+  auto table = next_table();
   if (!table) {
     return std::unexpected(table.error());
   }
@@ -34,13 +35,8 @@ Result<void> KeyspaceChange::start(Session& session, const Command&) {
                   node.value());
     }
   }
-  // Refused, if the row is no longer what this node knows.
-  const auto old = encode(deps_.metadata.keyspaces());
-  const auto next = encode(*table);
-  Command command;
-  command.op = Op::kCas;
-  command.args = {kKeyspacesRowKey, old, next};
-  propose(session, command, table->version);
+  const TableUpdate update(deps_.metadata.keyspaces(), *table);
+  propose(session, update.command(), table->version);
   return {};
 }
 
@@ -153,7 +149,6 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
 
 Result<KeyspaceTable> KeyspaceChange::next_table() const {
   auto table = deps_.metadata.keyspaces();
-  ++table.version;
   const auto* found = table.find(ByteView(keyspace_.name));
   if (action_ == Action::kCreate) {
     if (found != nullptr) {

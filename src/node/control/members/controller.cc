@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "base/check.h"
 #include "model/cluster/meta.h"
+#include "node/base/cluster/table_update.h"
 #include "node/control/members/member_plan.h"
 #include "node/control/planning/home_voters.h"
 #include "node/control/planning/placement_plan.h"
@@ -18,18 +18,6 @@ namespace {
 constexpr Duration kStopTimeout = 15s;
 
 }  // namespace
-
-TableUpdate::TableUpdate(const KeyspaceTable& before, KeyspaceTable& after)
-    : expected(encode(before)) {
-  CHECK_GE(after.members.version, before.members.version);
-  after.version = before.version + 1;
-  after.members.version += after.members != before.members ? 1 : 0;
-  value = encode(after);
-}
-
-Command TableUpdate::command() const {
-  return {.op = Op::kCas, .args = {kKeyspacesRowKey, expected, value}};
-}
 
 void MemberController::tick() {
   log_changes();

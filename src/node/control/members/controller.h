@@ -13,15 +13,6 @@
 
 namespace kvorum::node {
 
-// The compare-and-set that replaces `before`. It raises the versions in `after`.
-struct TableUpdate {
-  TableUpdate(const KeyspaceTable& before, KeyspaceTable& after);
-  Command command() const;
-
-  Bytes expected;
-  Bytes value;
-};
-
 class MemberController {
  public:
   struct Deps {

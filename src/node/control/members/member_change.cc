@@ -1,6 +1,6 @@
 #include "node/control/members/member_change.h"
 
-#include "node/control/members/controller.h"
+#include "node/base/cluster/table_update.h"
 
 namespace kvorum::node {
 

@@ -1,8 +1,8 @@
 #include "node/control/placement/replicas_change.h"
 
 #include "base/parse.h"
+#include "node/base/cluster/table_update.h"
 #include "node/base/version.h"
-#include "node/control/members/controller.h"
 #include "node/control/members/member_plan.h"
 #include "node/control/planning/replica_moves.h"
 #include "node/control/planning/zones.h"

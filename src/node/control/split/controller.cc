@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "node/control/members/controller.h"
+#include "node/base/cluster/table_update.h"
 
 namespace kvorum::node {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "node/base/cluster/table_update.h"
 #include "node/base/version.h"
-#include "node/control/members/controller.h"
 
 namespace kvorum::node {
 namespace {

@@ -11,6 +11,7 @@
 #include "model/cluster/meta.h"
 #include "model/levels/provided_level.h"
 #include "node/base/cluster/leader_zones.h"
+#include "node/base/cluster/table_update.h"
 #include "node/base/version.h"
 
 namespace kvorum::node {
@@ -69,7 +70,6 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
     return fail(ErrorCode::kNoKeyspace);
   }
   auto table = current;
-  ++table.version;
   keyspace_ = before->id;
   auto& keyspace = *std::ranges::find(table.keyspaces, keyspace_, &Keyspace::id);
   const auto needs_transition = action_ == Action::kAlter ? alter(keyspace, Args(args).subspan(1))
@@ -83,7 +83,7 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
                 PrefixPolicies::kMaxPerCluster);
   }
   if (*needs_transition) {
-    keyspace.transition = transition_from(*before, table.version);
+    keyspace.transition = transition_from(*before, current.version + 1);
   }
   // Also in an earlier transition, whose larger counts can make a change look like a weakening.
   if (keyspace.transition && keyspace.leaderless() && version_.allows(kPrefixTransitionsSince) &&
@@ -92,12 +92,8 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
   }
   // Also for an earlier one: a retry after -UNKNOWN changes nothing, and must not succeed early.
   waits_ = keyspace.transition.has_value() && !KVORUM_MUTANT(kStrengthenEarly);
-  const auto old = encode(current);
-  const auto next = encode(table);
-  Command command;
-  command.op = Op::kCas;
-  command.args = {kKeyspacesRowKey, old, next};
-  propose(session, command, table.version);
+  const TableUpdate update(current, table);
+  propose(session, update.command(), table.version);
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/keyspaces/partitions.h"
+#include "node/base/cluster/table_update.h"
 
 namespace kvorum::node {
 namespace {
@@ -97,12 +98,10 @@ bool FirstWrite::has_stored_version() {
 }
 
 void FirstWrite::propose(const Keyspace& keyspace, const KeyspaceUse& use) {
-  auto table = cluster_.metadata.keyspaces();
-  const auto before = encode(table);
-  ++table.version;
+  const auto& known = cluster_.metadata.keyspaces();
+  auto table = known;
   std::ranges::find(table.keyspaces, keyspace.id, &Keyspace::id)->use = use;
-  const auto after = encode(table);
-  meta_.propose(compare_and_set(kKeyspacesRowKey, before, after), ConnId());
+  meta_.propose(TableUpdate(known, table).command(), ConnId());
 }
 
 }  // namespace kvorum::node
