@@ -157,18 +157,17 @@ void add_paused_workers(const HealthFacts& facts, std::vector<Problem>& problems
        nodes});
 }
 
-const char* obstacle_remedy(ByteView obstacle) {
-  constexpr std::pair<ByteView, const char*> kRemedies[] = {
-      {"too little disk", "Free disk space on that node, or enlarge its volume."},
-      {"too little memory", "Delete keys, or restart that node with a larger `--memory-budget`."},
-      {"no Cluster port", "Restart that node with a Cluster port."},
-      {"no leader", "Start or repair the nodes that hold the partition."}};
-  for (const auto& [words, remedy] : kRemedies) {
-    if (obstacle.find(words) != ByteView::npos) {
-      return remedy;
-    }
+const char* obstacle_remedy(MoveObstacle::Kind kind) {
+  switch (kind) {
+    case MoveObstacle::Kind::kDisk:
+      return "Free disk space on that node, or enlarge its volume.";
+    case MoveObstacle::Kind::kMemory:
+      return "Delete keys, or restart that node with a larger `--memory-budget`.";
+    case MoveObstacle::Kind::kNoLeader:
+      return "Start or repair the nodes that hold the partition.";
+    default:
+      return "Check that node and its links.";
   }
-  return "Check that node and its links.";
 }
 
 // Empty if the move can continue.
@@ -191,17 +190,17 @@ std::optional<Problem> stuck_move(const MoveFacts& move, const HealthFacts& fact
   }
   // The first report of a node or of a partition's leader arrives within a second.
   const bool awaits_leader_report =
-      move.obstacle.ends_with("has no leader") &&
+      move.obstacle.kind == MoveObstacle::Kind::kNoLeader &&
       std::ranges::all_of(availability.partitions(), &PartitionState::is_available);
-  if (move.obstacle.empty() || move.obstacle.ends_with("not reported yet") ||
+  if (!move.obstacle.exists() || move.obstacle.kind == MoveObstacle::Kind::kNoReport ||
       awaits_leader_report) {
     return std::nullopt;
   }
   return Problem{"move-stuck",
                  kWarning,
-                 sentence("a move of replicas is stuck: " + move.obstacle),
+                 sentence("a move of replicas is stuck: " + move.obstacle.text),
                  "",
-                 obstacle_remedy(move.obstacle),
+                 obstacle_remedy(move.obstacle.kind),
                  move.waiting_for};
 }
 

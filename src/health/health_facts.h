@@ -122,12 +122,21 @@ struct KeyspaceFacts {
   std::string refused_writes;  // in words, if it is at any limit and has a reserve for workers
 };
 
+// Why a node cannot receive a replica.
+struct MoveObstacle {
+  enum class Kind : std::uint8_t { kNone, kNoReport, kNodeFailed, kNoLeader, kDisk, kMemory };
+  bool exists() const { return kind != Kind::kNone; }
+
+  Kind kind = Kind::kNone;
+  std::string text = {};
+};
+
 struct MoveFacts {
   std::string keyspace;
   std::uint64_t done = 0;
   std::uint64_t total = 0;
   NodeIds waiting_for;
-  std::string obstacle;
+  MoveObstacle obstacle = {};
 };
 
 struct SplitFacts {

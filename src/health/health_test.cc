@@ -270,10 +270,11 @@ TEST_F(Assessment, ElectionsDoNotDisplaceAnAlarm) {
 }
 
 TEST_F(Assessment, AMoveIsStuckOnlyWithAnObstacle) {
-  facts_.moves = {{"a", 1, 3, ids({3}), ""}, {"b", 0, 3, ids({3}), ""}};
+  facts_.moves = {{"a", 1, 3, ids({3})}, {"b", 0, 3, ids({3})}};
   EXPECT_EQ(kinds(), "moving");
   EXPECT_EQ(health().state, "healthy");
-  facts_.moves[0].obstacle = "node 3 has too little disk space for partition 1";
+  facts_.moves[0].obstacle = {MoveObstacle::Kind::kDisk,
+                              "node 3 has too little disk space for partition 1"};
   EXPECT_EQ(kinds(), "move-stuck moving");
   EXPECT_THAT(worst().remedy, HasSubstr("Free disk space"));
   kill(3);
@@ -381,7 +382,7 @@ TEST_F(Assessment, EachChangeIsOneEvent) {
   EXPECT_THAT(observe(), ElementsAre("Node 3 has restarted.", HasSubstr("Resolved: Nodes 2 and 3"),
                                      HasSubstr("Node 2 has become the leader of 1 partition")));
   node(3).membership = MemberState::kLeaving;
-  facts_.moves = {{"main", 0, 0, {}, ""}};
+  facts_.moves = {{"main", 0, 0, {}}};
   EXPECT_THAT(observe(), ElementsAre("Node 3 is now leaving.", HasSubstr("are moving")));
   facts_.moves.clear();
   facts_.nodes.pop_back();

@@ -156,7 +156,7 @@ TEST_F(Remedies, DisabledHealingIsANoticeWithItsCommand) {
 }
 
 TEST_F(Remedies, AStalledMoveShowsItsProgress) {
-  facts_.moves = {{"main", 1, 3, ids({3}), ""}};
+  facts_.moves = {{"main", 1, 3, ids({3})}};
   node(1).vitals.catch_ups = {{NodeId(3), "move", "main", 1, 1000, 5000, 0, 90}};
   EXPECT_THAT(worst().effect, HasSubstr("stalled at 1,000 of about 5,000 bytes after 90 s"));
   EXPECT_THAT(worst().remedy, StartsWith("Check"));
@@ -182,7 +182,7 @@ TEST_F(OtherViews, AStuckMoveNeedsNoStartOfANodeThatHasAnswered) {
   kill(4);
   kill(5);
   node(3).membership = MemberState::kLeaving;
-  facts_.moves = {{"main", 1, 3, ids({4, 5}), ""}};
+  facts_.moves = {{"main", 1, 3, ids({4, 5})}};
   const auto remedy_after = [this](const NodeIds& nodes) { return remedy_of("move-stuck", nodes); };
   EXPECT_THAT(remedy_after({}), StartsWith("Start, repair or remove nodes 4 and 5. To keep"));
   EXPECT_THAT(remedy_after(ids({5})), StartsWith("Start, repair or remove node 4. To keep"));

@@ -99,7 +99,7 @@ void reply_move(const MoveStatus& move, ReplyWriter& reply) {
   if (move.counts_bytes) {
     put_field(reply, "done-bytes", move.done_bytes);
     put_field(reply, "total-bytes", move.total_bytes);
-    put_field(reply, "obstacle", move.obstacle);
+    put_field(reply, "obstacle", move.obstacle.text);
   }
 }
 

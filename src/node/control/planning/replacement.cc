@@ -245,7 +245,7 @@ Replacement find_replica_replacement(const KeyspaceTable& table, const Keyspace&
       .run(failed, rank, [&](NodeId node) {
         return KVORUM_MUTANT(kHealWithoutMajority)
                    ? std::string()
-                   : receiving_obstacle(node, id, has_node(holders, node), view);
+                   : receiving_obstacle(node, id, has_node(holders, node), view).text;
       });
 }
 
@@ -279,8 +279,9 @@ std::string predict_replica_obstacle(const MemberList& list, const Keyspace& key
   const auto group = partition_group(keyspace, id, view);
   const auto holders = keyspace.placement.holders(keyspace.ordinal(id));
   const ReplacementSearch search(group, list, view, failure_domains(list));
-  return search.predict_obstacle(
-      [&](NodeId node) { return receiving_obstacle(node, id, has_node(holders, node), view); });
+  return search.predict_obstacle([&](NodeId node) {
+    return receiving_obstacle(node, id, has_node(holders, node), view).text;
+  });
 }
 
 std::string predict_voter_obstacle(const MemberList& list, const ClusterView& view) {

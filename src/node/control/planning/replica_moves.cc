@@ -135,7 +135,7 @@ void begin_replica_moves(const std::vector<Keyspace*>& placed, const ReplicaPlan
                                       : !placement.is_moving(i);
         const auto receivers = nodes_except(wanted, placement.holders(i));
         const auto can_receive = [&](NodeId node) {
-          return !receiving.contains(node) && receiving_obstacle(node, id, false, view).empty();
+          return !receiving.contains(node) && !receiving_obstacle(node, id, false, view).exists();
         };
         const auto added = nodes_except(wanted, placement.replicas[i]);
         if (is_due && wanted != placement.replicas[i] && nodes_except(added, absent) == added &&
@@ -215,7 +215,7 @@ MoveStatus replica_progress(const Keyspace& keyspace, const ReplicaPlan& plan,
           report != view.placement_reports.end() && report->second.arriving.contains(id)) {
         progress.done_bytes += std::min(bytes, report->second.arriving.at(id));
       }
-      if (progress.obstacle.empty()) {
+      if (!progress.obstacle.exists()) {
         progress.obstacle = receiving_obstacle(node, id, residence != Residence::kNone, view);
       }
     }

@@ -37,7 +37,7 @@ struct MoveStatus {
   bool counts_bytes = false;  // the other fields are set only for a placed keyspace
   std::uint64_t done_bytes = 0;
   std::uint64_t total_bytes = 0;
-  std::string obstacle = {};  // why a move cannot continue; empty if all can
+  status::MoveObstacle obstacle = {};  // of the first move that cannot continue
 };
 // One for each unsettled keyspace.
 std::vector<MoveStatus> describe_moves(const KeyspaceTable& table, const ClusterView& view);

@@ -18,13 +18,15 @@ namespace {
 constexpr std::uint64_t kEmptyPartitionWeight = std::uint64_t{64} << 10;
 constexpr std::uint64_t kToleratedImbalancePercent = 10;
 
-// What the receiver lacks for the partition, which may grow while it is copied. Null: nothing.
-const char* lacking_resource(const PlacementReport& receiver, const GroupReport& group) {
+using ObstacleKind = status::MoveObstacle::Kind;
+
+// What the receiver lacks for the partition, which may grow while it is copied.
+ObstacleKind lacking_resource(const PlacementReport& receiver, const GroupReport& group) {
   const auto needed = [](std::uint64_t bytes) { return bytes + bytes / 4; };
   if (receiver.disk_room <= needed(group.bytes)) {
-    return "disk space";
+    return ObstacleKind::kDisk;
   }
-  return receiver.key_room <= needed(group.key_bytes) ? "memory" : nullptr;
+  return receiver.key_room <= needed(group.key_bytes) ? ObstacleKind::kMemory : ObstacleKind::kNone;
 }
 
 class ReplicaPlanner {
@@ -106,12 +108,12 @@ class ReplicaPlanner {
       const auto& set = keyspace.placement.replicas[keyspace.ordinal(id)];
       if (!nodes_except(set, active_).empty()) {
         std::erase_if(able, [&](NodeId node) {
-          return !has_node(set, node) && !receiving_obstacle(node, id, false, view_).empty();
+          return !has_node(set, node) && receiving_obstacle(node, id, false, view_).exists();
         });
       } else if (lacks_home(set, home)) {
         auto blocked = home;
         std::erase_if(blocked, [&](NodeId node) {
-          return receiving_obstacle(node, id, false, view_).empty();
+          return !receiving_obstacle(node, id, false, view_).exists();
         });
         able = blocked == home ? able : nodes_except(able, blocked);
       }
@@ -186,7 +188,8 @@ class ReplicaPlanner {
 
   bool lacks_room(NodeId node, PartitionId id) const {
     return view_.placement_reports.contains(node) && view_.groups.contains(id) &&
-           lacking_resource(view_.placement_reports.at(node), view_.groups.at(id)) != nullptr;
+           lacking_resource(view_.placement_reports.at(node), view_.groups.at(id)) !=
+               ObstacleKind::kNone;
   }
 
   // A partition that has lost a replica keeps the others, or it would wait for more receivers.
@@ -231,24 +234,26 @@ std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<No
   return nodes;
 }
 
-std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
-                               const ClusterView& view) {
+status::MoveObstacle receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
+                                        const ClusterView& view) {
   const auto report = view.placement_reports.find(node);
   const auto group = view.groups.find(id);
   if (report == view.placement_reports.end()) {
-    return fmt::format("node {} {}", node.value(),
-                       has_node(view.up, node) ? "has not reported yet" : "is down");
+    const bool is_up = has_node(view.up, node);
+    return {is_up ? ObstacleKind::kNoReport : ObstacleKind::kNodeFailed,
+            fmt::format("node {} {}", node.value(), is_up ? "has not reported yet" : "is down")};
   }
   if (has_node(view.health.silent, node)) {
-    return fmt::format("node {} does not answer, or its disk has stalled", node.value());
+    return {ObstacleKind::kNodeFailed,
+            fmt::format("node {} does not answer, or its disk has stalled", node.value())};
   }
   if (group == view.groups.end() || !has_node(view.up, group->second.leader)) {
-    return fmt::format("partition {} has no leader", id.value());
+    return {ObstacleKind::kNoLeader, fmt::format("partition {} has no leader", id.value())};
   }
-  if (const auto* lack =
-          lacking_resource(report->second, has_begun ? GroupReport() : group->second)) {
-    return fmt::format("node {} has too little {} for partition {}", node.value(), lack,
-                       id.value());
+  const auto lack = lacking_resource(report->second, has_begun ? GroupReport() : group->second);
+  if (lack != ObstacleKind::kNone) {
+    return {lack, fmt::format("node {} has too little {} for partition {}", node.value(),
+                              lack == ObstacleKind::kDisk ? "disk space" : "memory", id.value())};
   }
   return {};
 }

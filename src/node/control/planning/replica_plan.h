@@ -3,8 +3,8 @@
 
 #include <map>
 #include <set>
-#include <string>
 
+#include "health/health_facts.h"
 #include "model/keyspaces/keyspace.h"
 #include "node/control/planning/cluster_view.h"
 #include "node/control/planning/zones.h"
@@ -24,9 +24,9 @@ ReplicaPlan plan_replicas(const KeyspaceTable& table, const ClusterView& view);
 // Of the active members: their zones if those have an effect, and otherwise their hosts.
 FailureDomains failure_domains(const MemberList& list);
 
-// Why the node cannot receive the partition, or the rest of it. Empty if it can.
-std::string receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
-                               const ClusterView& view);
+// Why the node cannot receive the partition, or the rest of it.
+status::MoveObstacle receiving_obstacle(NodeId node, PartitionId id, bool has_begun,
+                                        const ClusterView& view);
 
 std::vector<NodeId> nodes_except(std::vector<NodeId> nodes, const std::vector<NodeId>& others);
 
