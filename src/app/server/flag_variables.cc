@@ -109,7 +109,7 @@ void apply_flag_variables(const std::vector<CLI::Option*>& options, Environment&
 void add_flag_variables(CLI::App* command, Environment& environment) {
   const auto options = command->get_options([command](CLI::Option* option) {
     return option != command->get_help_ptr() && option->nonpositional() &&
-           (!option->get_group().empty() || option->check_lname("preview"));
+           !option->get_group().empty();
   });
   auto* hook = command->add_option_function<std::string>(
       "--read-environment", [command, options, &environment](const std::string&) {

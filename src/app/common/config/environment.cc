@@ -103,7 +103,7 @@ std::vector<std::string> local_node_variables() {
   std::erase_if(entries, [](std::string_view entry) {
     const auto name = take_until(entry, '=');
     return name.starts_with(kVariablePrefix) && !is_client_variable(name) &&
-           name != "KVORUM_IO_THREADS" && name != "KVORUM_PLAIN_USER" && name != "KVORUM_PREVIEW";
+           name != "KVORUM_IO_THREADS" && name != "KVORUM_PLAIN_USER";
   });
   return entries;
 }
