@@ -39,6 +39,22 @@ bool may_still_write(const Pending& pending) {
                                 : !request.is_blocking() && !pending.is_answered();
 }
 
+bool is_forwarded_read(const Pending& pending) {
+  return pending.request->is_forwarded() && pending.request->access == Request::Access::kRead;
+}
+
+bool has_unrepeatable_read(const Session& session) {
+  for (std::size_t i = 0; i < session.started; ++i) {
+    const auto& request = *session.queue[i].request;
+    if (request.is_forwarded() &&
+        static_cast<const ForwardedRequest&>(request).is_unrepeatable_read(i + 1 <
+                                                                           session.started)) {
+      return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 SplitHold::SplitHold(const Deps& deps)
@@ -184,8 +200,9 @@ std::vector<ConnId> SplitHold::hold_queued(KeyspaceId id) {
   for (auto* const session :
        deps_.sessions.select([](const Session& one) { return !one.queue.empty(); })) {
     const auto is_held = [&](const Pending& pending) {
-      return pending.request->kind == Request::Kind::kUnrouted ? session->keyspace == id
-                                                               : is_write_to(id, *session, pending);
+      return pending.request->kind == Request::Kind::kUnrouted || is_forwarded_read(pending)
+                 ? session->keyspace == id
+                 : is_write_to(id, *session, pending);
     };
     if (std::any_of(session->queue.begin(), session->queue.end(), is_held)) {
       connections.push_back(session->id);
@@ -205,10 +222,13 @@ bool SplitHold::has_finished_writes(const Keyspace& keyspace) const {
   const auto has_writes = [&keyspace](const Partition& partition) {
     return keyspace.has(partition.id()) && partition.has_writes();
   };
-  const auto is_writing = [&](ConnId conn) {
+  const auto is_busy = [&](ConnId conn) {
     const auto* const session = deps_.sessions.find(conn);
     if (session == nullptr) {
       return false;
+    }
+    if (session->keyspace == keyspace.id && has_unrepeatable_read(*session)) {
+      return true;
     }
     const auto& queue = session->queue;
     return std::any_of(
@@ -217,7 +237,7 @@ bool SplitHold::has_finished_writes(const Keyspace& keyspace) const {
           return is_write_to(keyspace.id, *session, pending) && may_still_write(pending);
         });
   };
-  return !deps_.partitions.any(has_writes) && std::ranges::none_of(hold->second, is_writing);
+  return !deps_.partitions.any(has_writes) && std::ranges::none_of(hold->second, is_busy);
 }
 
 }  // namespace kvorum::node

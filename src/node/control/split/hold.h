@@ -49,7 +49,7 @@ class SplitHold {
   }
   // For a keyspace whose split holds_commands(): whether this node holds its new commands, and has
   // finished all writes that it had started. Queued writes are held too, because the request ahead
-  // of them may be blocked for any time.
+  // of them may be blocked for any time. A read that the switch could not repeat counts as a write.
   bool has_finished_writes(const Keyspace& keyspace) const;
 
  private:
@@ -69,8 +69,8 @@ class SplitHold {
   // Whether the command uses that keyspace, although its connection may have selected another.
   bool spans(const Session& session, const CommandSpec& row, KeyspaceId id) const;
   bool is_write_to(KeyspaceId id, const Session& session, const Pending& pending) const;
-  // Keeps the queued writes, and the requests that need a new route, from starting. Returns the
-  // connections that have any.
+  // Keeps the queued writes and forwarded reads, and the requests that need a new route, from
+  // starting. Such a read could overtake a divided one. Returns the connections that have any.
   std::vector<ConnId> hold_queued(KeyspaceId id);
 
   Deps deps_;

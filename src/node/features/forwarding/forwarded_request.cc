@@ -508,6 +508,12 @@ bool ForwardedRequest::has_open_write() const {
          });
 }
 
+bool ForwardedRequest::is_unrepeatable_read(bool is_followed) const {
+  return access == Access::kRead && (form_ == Form::kByKeys || form_ == Form::kEverywhere) &&
+         !std::ranges::all_of(calls_, &LaneCall::is_done) &&
+         (saved_command.empty() || (is_followed && calls_.size() > 1));
+}
+
 bool ForwardedRequest::unblock(const std::optional<Error>& error) {
   if (!is_blocked()) {
     return false;

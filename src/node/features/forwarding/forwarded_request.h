@@ -55,6 +55,9 @@ class ForwardedRequest final : public DataRequest {
   bool is_divided_by_keys() const { return form_ == Form::kByKeys; }
   // For a write: whether it may still enter a log, without another confirmation if it blocks.
   bool has_open_write() const;
+  // Whether it is an unfinished divided read that on_split() might not be able to repeat.
+  // `is_followed`: a later request of its connection has started.
+  bool is_unrepeatable_read(bool is_followed) const;
   // After the reply: that of the call to this partition, or null.
   const ReplyHead* result_in(PartitionId id) const {
     const auto call = std::ranges::find(calls_, id, &LaneCall::partition);

@@ -318,6 +318,59 @@ TEST_F(Holding, AForwardedWriteThatIsUnfinishedAtTheSwitchIsNeverSentAgain) {
   EXPECT_EQ(writer.ask("GET a"), "nil");
 }
 
+// A client that does not read sends `MGET a b`. Its node gets all of a, but only a part of b.
+struct SlowDividedRead : Holding {
+  void SetUp() override {
+    start_with(5);
+    place();
+    split(4);
+    settle();
+    origin = outsider(main_at(1).partition_of(slot_of("b")).value());
+    ASSERT_EQ(cluster->ask(origin, "SET a 1"), "OK");
+    ASSERT_EQ(cluster->ask(origin, "SET b " + Bytes(1'000'000, 'x')), "OK");
+  }
+  void plan() {
+    ASSERT_EQ(cluster->ask(origin, "KV.KEYSPACE SPLIT main PLAN partitions=8"), "OK");
+    cluster->run_for(50ms);
+  }
+  void expect_switch_to_wait_for(const TestClient& slow) {
+    start_split(8);
+    ASSERT_TRUE(cluster->run_until([this] { return is_in(SplitPhase::kHold, origin); }));
+    cluster->run_for(300ms);
+    EXPECT_TRUE(is_in(SplitPhase::kHold, origin));
+    let_read(origin, slow);
+    finish_split(8);
+  }
+  static auto has_old_values() { return StartsWith(R"(["1" "xxx)"); }
+
+  std::uint32_t origin = 0;
+};
+
+TEST_F(SlowDividedRead, DelaysTheSwitchIfALaterWriteHasRun) {
+  plan();
+  auto slow = waiting(origin, {"MGET a b", "SET a 2", "GET a"}, false);
+  ASSERT_EQ(cluster->ask(origin, "GET a"), "\"2\"");
+  expect_switch_to_wait_for(slow);
+  EXPECT_THAT(replies(origin, slow, 3), ElementsAre(has_old_values(), "OK", "\"2\""));
+}
+
+TEST_F(SlowDividedRead, DelaysTheSwitchIfItBeganBeforeThePlan) {
+  auto slow = waiting(origin, {"MGET a b"}, false);
+  expect_switch_to_wait_for(slow);
+  EXPECT_THAT(replies(origin, slow, 1), ElementsAre(has_old_values()));
+}
+
+TEST_F(SlowDividedRead, IsOtherwiseRepeatedAheadOfLaterWrites) {
+  plan();
+  auto slow = waiting(origin, {"MGET a b"}, false);
+  start_split(8);
+  ASSERT_TRUE(cluster->run_until([this] { return is_in(SplitPhase::kHold, origin); }));
+  slow.send("SET a 2");
+  finish_split(8);
+  let_read(origin, slow);
+  EXPECT_THAT(replies(origin, slow, 2), ElementsAre(has_old_values(), "OK"));
+}
+
 // Each client sends its next pipeline when it has all replies to the last one.
 struct SplitUnderLoad : Holding, testing::WithParamInterface<bool> {
   struct Client {
