@@ -1,6 +1,7 @@
 #include "node/control/split/parent_requests.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/codec.h"
 #include "commands/arguments.h"
@@ -40,6 +41,10 @@ void ParentRequests::detach(const Keyspace& keyspace) {
       take_put_backs(*parent);
     }
   }
+  // These were never sent, and the pops that they wait for will never finish.
+  std::ranges::move(
+      deps_.waiters.take_earlier_put_backs([&](PartitionId id) { return keyspace.had(id); }),
+      std::back_inserter(put_backs_));
 }
 
 void ParentRequests::take_put_backs(Partition& parent) {

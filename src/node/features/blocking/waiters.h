@@ -120,6 +120,9 @@ class Waiters final : public WriteListener {
   void resume_held();
   // Whether the command of that owner in an outbox puts elements back.
   bool is_put_back(ConnId owner) const;
+  // Removes the put-backs that wait for a later pop of their pipeline, in the matching partitions.
+  std::vector<std::pair<PartitionId, Bytes>> take_earlier_put_backs(
+      const std::function<bool(PartitionId)>& matches);
 
   // The connection is woken when the waiter has a result. The waiter lives until release().
   Waiter& start(ConnId conn, Partition& replica, std::unique_ptr<BlockingCommand> command,

@@ -35,4 +35,17 @@ bool Waiters::is_put_back(ConnId owner) const {
   return found != waiters_.end() && found->second.phase == Waiter::Phase::kPuttingBack;
 }
 
+std::vector<std::pair<PartitionId, Bytes>> Waiters::take_earlier_put_backs(
+    const std::function<bool(PartitionId)>& matches) {
+  std::vector<std::pair<PartitionId, Bytes>> taken;
+  for (auto& [id, waiter] : waiters_) {
+    if (matches(waiter.partition)) {
+      for (auto& command : std::exchange(waiter.earlier_put_backs, {})) {
+        taken.emplace_back(waiter.partition, std::move(command));
+      }
+    }
+  }
+  return taken;
+}
+
 }  // namespace kvorum::node
