@@ -186,9 +186,13 @@ struct Options {
 };
 
 enum class LogLevel : std::uint8_t { kDebug, kInfo, kWarn, kError };
+// Identifies the lines that the simulator checks.
+enum class LogEvent : std::uint8_t { kOther, kWrongSplitCopy, kWrongKeysInMemory };
+
 struct LogLine {
   LogLevel level = LogLevel::kInfo;
   std::string text;
+  LogEvent event = LogEvent::kOther;
 };
 
 }  // namespace kvorum::node

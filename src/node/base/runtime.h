@@ -37,7 +37,9 @@ class Runtime {
   // Starts the next iteration at once, for work that is done in slices.
   void continue_at_once() { continues_ = true; }
 
-  void log(LogLevel level, std::string text) { log_.push_back({level, std::move(text)}); }
+  void log(LogLevel level, std::string text, LogEvent event = LogEvent::kOther) {
+    log_.push_back({level, std::move(text), event});
+  }
   std::vector<LogLine>& log_lines() { return log_; }
   // Stops the process at the end of this iteration; nothing more is acknowledged.
   void stop(std::string reason) { fatal_ = std::move(reason); }

@@ -113,7 +113,9 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
 // Simulated disks report their damage as errors, so only a corrupted replica may differ.
 void Watch::check_alarms(const Server& server, const node::Output& out) {
   for (const auto& line : out.log) {
-    if (!corrupted_ && line.text.contains("its keys in memory do not match their digest")) {
+    const bool is_wrong_copy =  // only a short scan excuses one
+        line.event == node::LogEvent::kWrongSplitCopy && server.options().short_scan_percent == 0;
+    if (!corrupted_ && (is_wrong_copy || line.event == node::LogEvent::kWrongKeysInMemory)) {
       fail_("children have their parent's keys",
             fmt::format("node {}: {}", server.id().value(), line.text));
     }

@@ -40,9 +40,8 @@ Result<void> SplitCopies::open(const store::Store& store) {
     // PartitionLifecycle opens or drops a stored child that is no longer reserved.
     if (const auto next = parents_.upper_bound(child); !state) {
       dropped_.push_back(child);
-    } else if (next != parents_.begin() &&
-               child.value() - std::prev(next)->first.value() <
-                   std::prev(next)->second.division.children.size()) {
+    } else if (next != parents_.begin() && child.value() - std::prev(next)->first.value() <
+                                               std::prev(next)->second.division.children.size()) {
       std::prev(next)->second.records.push_back(std::move(*state));
     }
   }
@@ -133,7 +132,8 @@ void SplitCopies::advance(Parent& parent, bool may_begin, Output& out) {
     parent.failure = status.error().detail.substr(0, CopyReport::kMaxFailureBytes);
     deps_.runtime.log(
         LogLevel::kWarn,
-        fmt::format("partition {}: the copy for the split failed: {}", id.value(), parent.failure));
+        fmt::format("partition {}: the copy for the split failed: {}", id.value(), parent.failure),
+        status.error().code == ErrorCode::kCorrupt ? LogEvent::kWrongSplitCopy : LogEvent::kOther);
     discard_copy(parent);
   }
 }

@@ -2,8 +2,7 @@
 // The clients are those of the other loads, and Watch checks each switch.
 //
 // A split ends once: it switches, or it is cancelled. Until then, a sealed parent serves no strong
-// read. Only a short scan excuses a wrong copy. At rest, no split runs, and no disk has anything of
-// a dropped partition.
+// read. At rest, no split runs, and no disk has anything of a dropped partition.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -31,9 +30,6 @@ constexpr Duration kMaxDisasterDelay = 2s;
 enum class SplitStep : std::uint8_t { kCopy, kHold, kSeal, kStored, kSwitch, kLoad };
 constexpr std::array kSplitStepNames = {"in the copy", "in the hold",   "at the seal",
                                         "when stored", "at the switch", "in the load"};
-
-// In the reasons of cancellations for wrong records.
-constexpr std::array kWrongCopyMarkers = {"digest", "without a key", "of another partition"};
 
 constexpr std::array kErrorsOfFaults = {ErrorCode::kUnknown, ErrorCode::kNoLeader,
                                         ErrorCode::kTimeout, ErrorCode::kStale,
@@ -333,10 +329,7 @@ void SplitLoad::on_attempt() {
 
 void SplitLoad::on_cancelled(const std::string& reason) {
   ++counts_["splits cancelled by the controller"];
-  const auto names = [&reason](const char* marker) { return reason.contains(marker); };
-  if (options_.short_scan_percent == 0 && std::ranges::any_of(kWrongCopyMarkers, names)) {
-    fail_run("children have their parent's keys", "the split is cancelled: " + reason);
-  } else if (is_calm()) {
+  if (is_calm()) {
     fail_run("a split without faults finishes", "it is cancelled: " + reason);
   }
 }

@@ -62,7 +62,8 @@ void StateLoader::take_handed(Output& out) {
   runtime_.log(LogLevel::kError,
                fmt::format("partition {}: its keys in memory do not match their digest; loading "
                            "them from the disk",
-                           state_.id.value()));
+                           state_.id.value()),
+               LogEvent::kWrongKeysInMemory);
   *handed_ = {};
   open_cursor(out);
 }
