@@ -112,8 +112,6 @@ class SessionSite(Program):
 
 
 class Applications(unittest.TestCase):
-    audited_share = 0.8  # the audit does not check commands with keys in several partitions
-
     def setUp(self):
         self.enterContext(mock.patch.dict(os.environ, NODE_NO_WARNINGS="1"))
         self.cluster = PartitionedCluster(1)

@@ -1,14 +1,22 @@
 """Splits of a keyspace that is in use, and the requests for one that are refused."""
 # Test group: check
 
+import concurrent.futures
+import contextlib
+import http.client
+import itertools
+import threading
 import unittest
 
 from harness import ClusterTest, RespError, run, wait_for
 from redis_cluster_harness import key_per_partition
-from split_harness import (SPLIT, Appender, Contents, await_switch, check_layout, describe, plan,
-                           split, start)
+from split_harness import (SPLIT, SPLIT_DEADLINE, Appender, Contents, await_switch, check_layout,
+                           describe, plan, split, start)
+
+from pymemcache.client.base import Client  # harness extends the module path
 
 NODES = (1, 2, 3)
+HTTP, MEMCACHED = 2000, 3000  # above the Redis port
 
 
 class Split(ClusterTest):
@@ -79,6 +87,59 @@ class Split(ClusterTest):
         start(cluster)
         await_switch(cluster, 4)
         self.assertEqual(wait_for(lambda: cluster.ask(3, "MGET", "a", "b"), "the keys"), ["1", "2"])
+
+
+class OtherProtocols(ClusterTest):
+    extra = ("--memcached",)
+
+    def http_client(self, node):
+        connection = self.enterContext(contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", self.cluster.port(node) + HTTP, timeout=20)))
+
+        def write_and_read(key, value):
+            for method, body, expected in (("PUT", value, (204, b"")), ("GET", None, (200, value))):
+                connection.request(method, f"/v1/kv/{key}", body)
+                response = connection.getresponse()
+                self.assertEqual((response.status, response.read()), expected)
+        return write_and_read
+
+    def memcached_client(self, node):
+        client = self.enterContext(contextlib.closing(
+            Client(("127.0.0.1", self.cluster.port(node) + MEMCACHED), timeout=20)))
+
+        def write_and_read(key, value):
+            self.assertTrue(client.set(key, value, noreply=False))
+            self.assertEqual(client.get(key), value)
+        return write_and_read
+
+    def test_http_and_memcached_clients_see_no_error(self):
+        has_switched = threading.Event()
+
+        def work(write_and_read, keys):
+            for number, key in enumerate(itertools.cycle(keys)):
+                write_and_read(key, b"%d" % number)
+                if has_switched.is_set():
+                    break
+            for key in keys:
+                write_and_read(key, b"last")
+
+        plan(self.cluster, 4)
+        clients = [make(node) for make in (self.http_client, self.memcached_client)
+                   for node in NODES]
+        for node in NODES:
+            wait_for(lambda: self.cluster.ask(node, "SET", "ready", 1), f"writes at node {node}")
+        with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+            results = [pool.submit(work, client, key_per_partition(f"client{i}-", 4))
+                       for i, client in enumerate(clients)]
+            try:
+                start(self.cluster)
+                for node in NODES:
+                    wait_for(lambda: describe(self.cluster, node)["partitions"] == 4,
+                             f"the switch at node {node}", SPLIT_DEADLINE)
+            finally:
+                has_switched.set()
+        for result in results:
+            result.result()
 
 
 if __name__ == "__main__":

@@ -93,6 +93,27 @@ TEST_F(SplitSwitch, AReplicaThatRestartsAfterItsReportLoadsTheChildrenFromItsDis
   EXPECT_TRUE(same_digests(*cluster, 3, "main"));
 }
 
+TEST_F(SplitSwitch, ChildrenThatAreLoadingCountForMaxmemory) {
+  const auto used_memory = [](const std::string& info) {
+    const std::string field = "used_memory_logical:";
+    return std::stoll(info.substr(info.find(field) + field.size()));
+  };
+  ASSERT_EQ(cluster->ask(1, "CONFIG SET maxmemory 100mb"), "OK");
+  ASSERT_EQ(cluster->ask(1, "SET large " + Bytes(100'000, 'v')), "OK");
+  stop_before_switch();
+  const auto at = bystander();
+  cluster->crash(at);
+  cluster->start(at, false);
+  cluster->run_for(200ms);
+  ASSERT_GE(used_memory(cluster->ask(at, "INFO memory")), 100'000);
+  cluster->intercept = {};
+  ASSERT_TRUE(cluster->run_until([&] { return group(at, child.value()) != nullptr; }));
+  cluster->node(at).disk_held = cluster->node(at).fetches_held = true;
+  cluster->run_for(200ms);
+  EXPECT_GE(used_memory(cluster->ask(at, "INFO memory")), 100'000);
+  EXPECT_TRUE(cluster->node(at).node->machine(child)->is_locked());
+}
+
 TEST_F(SplitSwitch, ASealedParentAnswersNothingUntilTheSplitIsCancelled) {
   stop_before_switch();
   const auto applied = cluster->node(1).node->machine(kParent)->applied();
