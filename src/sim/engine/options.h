@@ -73,7 +73,7 @@ inline std::string simulated_password(std::uint64_t number) {
 
 // Whether a node may run commands in lanes that outlive their client's connection.
 inline bool hosts_lanes(const Options& options) {
-  return options.placed != 0 || options.scope_clients > 0;
+  return options.placed != 0 || options.scope_clients > 0 || options.split_ms > 0;
 }
 
 // The swarm's draw for this seed.

@@ -36,7 +36,8 @@ std::vector<std::shared_ptr<StoreReader>> ReplicaCopy::stop(Partition* parent) {
 }
 
 bool ReplicaCopy::can_copy(const Partition& parent) {
-  return !parent.integrity().quarantined() && !parent.is_replacing_state();
+  return !parent.integrity().quarantined() && !parent.is_replacing_state() &&
+         parent.machine().feed() == nullptr;
 }
 
 // A flush, a snapshot and a repair all end the child digests.
@@ -103,10 +104,6 @@ Result<void> ReplicaCopy::drain(Partition& parent, Output& out) {
 
 void ReplicaCopy::store_children(Partition& parent, Output& out) {
   const auto& machine = parent.machine();
-  if (machine.feed() != nullptr) {
-    status_ = fail(ErrorCode::kRefused, "it has a change feed");
-    return;
-  }
   if (next_ || !mirrored_ || mirrored_->digests.applied != machine.applied()) {
     return;
   }

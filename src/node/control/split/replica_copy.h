@@ -27,7 +27,7 @@ class ReplicaCopy final : public CheckpointMirror {
  public:
   static constexpr Duration kCheckpointInterval = 200ms;  // once it is ready
 
-  // Not while a snapshot or a repair is about to replace its records.
+  // Not while a snapshot or a repair is about to replace its records, or it has a change feed.
   static bool can_copy(const Partition& parent);
 
   // The children must have no records when the parent's next checkpoint is written.

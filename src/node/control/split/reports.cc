@@ -33,7 +33,10 @@ PlanReport SplitReports::observe(const Keyspace& keyspace,
   for (const auto id : partitions_of(keyspace)) {
     if (const auto* const partition = partitions_.find(id)) {
       report.keys += keyspace.split->is_running() ? 0 : partition->machine().size();
-      report.has_feed = report.has_feed || partition->machine().feed() != nullptr;
+      // A follower may lag, and a feed that is dropped by now must not cancel the split.
+      const bool is_current =
+          !keyspace.split->is_running() || partition->raft().role() == raft::Role::kLeader;
+      report.has_feed = report.has_feed || (is_current && partition->machine().feed() != nullptr);
     }
   }
   if (keyspace.split->holds_commands() && hold_.has_finished_writes(keyspace)) {
