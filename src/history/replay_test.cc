@@ -400,11 +400,13 @@ TEST_F(Replay, ASplitIsAHoleUntilTheNextBaseAndNoDrop) {
   write(child, {set("k", "later")});
   const auto end = confirm();
   for (const auto time : {unfetched, switched}) {
-    for (const auto* only_db : {"", "main"}) {
+    // The base's marker in db1 follows those in main.
+    for (const auto& [only_db, next] : {std::pair("", resumed), std::pair("main", resumed + -1)}) {
+      EXPECT_EQ(at(next, only_db).get(child, "k"), "child");
       EXPECT_EQ(at(time, only_db).error,
                 fmt::format("{} is in a hole: keyspace 'main' was split. The nearest usable times "
                             "are {} and {}",
-                            time_text(time), time_text(last), time_text(resumed)));
+                            time_text(time), time_text(last), time_text(next)));
     }
   }
   EXPECT_EQ(at(last).get(kFirst, "k"), "parent");

@@ -549,8 +549,8 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
     const auto name = option.substr(0, option.find('='));
     if (name == "partitions") {
       return fail(ErrorCode::kGeneric,
-                  "ALTER cannot change 'partitions'; use KV.KEYSPACE SPLIT for an ordered keyspace, "
-                  "or import a backup into a new keyspace with kvorum import --only-db");
+                  "ALTER cannot change 'partitions'; use KV.KEYSPACE SPLIT for an ordered "
+                  "keyspace, or import a backup into a new keyspace with kvorum import --only-db");
     }
     if (name == "n" || name == "conflict" || name == "id" || name == "ordered" ||
         name == "leaderless") {

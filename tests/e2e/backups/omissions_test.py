@@ -239,7 +239,7 @@ class Databases(unittest.TestCase):
             self.assertRegex(cluster.ask(node, "INFO", "health"), r"unavailable_partitions\W0")
         self.assertRegex(pathlib.Path(cluster.data, "node1.log").read_text(),
                          r"partition \d+: .* \(keyspace 'db15'\)")
-        with cluster.connect(1) as client, self.assertRaisesRegex(AssertionError, "--partitions"):
+        with cluster.connect(1) as client, self.assertRaisesRegex(AssertionError, "SPLIT"):
             send_all(client, [("KV.KEYSPACE", "ALTER", "db3", "partitions=10")])
 
 

@@ -8,7 +8,7 @@
 #include "base/mutant.h"
 #include "model/keyspaces/partitions.h"
 #include "model/levels/level.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,8 +1,10 @@
 // Raft group 0, which holds the cluster's metadata. Implemented by ordered/.
 #pragma once
 
+#include "base/check.h"
 #include "kv/machine/machine.h"
 #include "model/command.h"
+#include "model/keyspaces/keyspace.h"
 #include "node/base/cluster/log_clock.h"
 #include "node/base/options.h"
 #include "node/base/outbox.h"
@@ -18,6 +20,20 @@ inline Command compare_and_set(ByteView key, ByteView before, ByteView after) {
   command.args = {key, before, after};
   return command;
 }
+
+// The compare-and-set that replaces the keyspace table `before`. It raises the versions in `after`.
+struct TableUpdate {
+  TableUpdate(const KeyspaceTable& before, KeyspaceTable& after) : expected(encode(before)) {
+    CHECK_GE(after.members.version, before.members.version);
+    after.version = before.version + 1;
+    after.members.version += after.members != before.members ? 1 : 0;
+    value = encode(after);
+  }
+  Command command() const { return compare_and_set(kKeyspacesRowKey, expected, value); }
+
+  Bytes expected;
+  Bytes value;
+};
 
 class MetadataGroup {
  public:

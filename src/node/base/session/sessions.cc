@@ -102,7 +102,7 @@ std::vector<Session*> Sessions::select_with_hosted(
 std::vector<Session*> Sessions::select_with_lanes(
     const std::function<bool(const Session&)>& matches) const {
   std::vector<Session*> found;
-  for (const auto& [id, lane] : lanes_) {
+  for (const auto& [id, lane] : lanes_) {  // tidy: allow pure, because the result is sorted
     if (matches(*lane)) {
       found.push_back(lane.get());
     }

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "model/cluster/meta.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 #include "node/control/members/member_plan.h"
 #include "node/control/planning/home_voters.h"
 #include "node/control/planning/placement_plan.h"

@@ -1,6 +1,6 @@
 #include "node/control/members/member_change.h"
 
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 
 namespace kvorum::node {
 

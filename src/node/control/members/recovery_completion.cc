@@ -7,7 +7,7 @@
 
 #include "base/codec.h"
 #include "model/cluster/meta.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 #include "node/base/version.h"
 #include "node/control/members/member_plan.h"
 #include "node/replication/ordered/partition.h"

@@ -1,7 +1,7 @@
 #include "node/control/placement/replicas_change.h"
 
 #include "base/parse.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 #include "node/base/version.h"
 #include "node/control/members/member_plan.h"
 #include "node/control/planning/replica_moves.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 
 namespace kvorum::node {
 

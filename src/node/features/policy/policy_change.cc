@@ -11,7 +11,7 @@
 #include "model/cluster/meta.h"
 #include "model/levels/provided_level.h"
 #include "node/base/cluster/leader_zones.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 #include "node/base/version.h"
 
 namespace kvorum::node {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/keyspaces/partitions.h"
-#include "node/base/cluster/table_update.h"
+#include "node/base/cluster/metadata_group.h"
 
 namespace kvorum::node {
 namespace {

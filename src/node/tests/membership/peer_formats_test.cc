@@ -241,6 +241,7 @@ SplitReport split_report() {
   plan.keys = 5;
   plan.has_feed = true;
   plan.copies.push_back({PartitionId(6), PartitionId(7), CopyState::kFailed, "b"});
+  plan.finished_writes = {PartitionId(7), 8};
   return report;
 }
 
@@ -255,7 +256,7 @@ std::vector<Golden> periodic_reports() {
            1000, 1100, 30, {KeyspaceId(), KeyspaceId(4)}, true, NodeId(2), {KeyspaceId(5)}, 6},
        "7ee807cc081e0102060200040105"},
       {worker_report(), "850101ac02050102010304"},
-      {split_report(), "86010203010104016100000501010607030162"},
+      {split_report(), "860102030101040161000005010106070401620708"},
       {MembersMessage{MembersMessage::Type::kPrepare, Formation(UINT64_MAX - 1), "1,2"},
        "6d0004030103312c32"},
       {MemberReport{true, {NodeId(2), NodeId(3)}, {{PartitionId(4), {5, 6}}}}, "0103322c33040506"},
