@@ -548,8 +548,9 @@ inline constexpr Corner kCommonCorners[] = {
      "clients=3 operations=300 think_us=80000 give_up_ms=8000 faults_end_ms=8000"},
     // A split starts again while a node still reports the attempt that has been cancelled.
     {"split-late-reports",
-     "split_ms=100 split_fault_percent=100 clients=2 operations=300 think_us=80000 "
-     "late_table_ms=60000 pause_ms=60000 fault_for_ms=3000 faults_end_ms=12000"},
+     "split_ms=50 split_cancel_percent=90 split_fault_percent=100 clients=2 operations=300 "
+     "think_us=40000 late_table_ms=60000 fault_for_ms=1000 delay_mean_us=2000 disk_mean_us=5000 "
+     "faults_end_ms=6000"},
     // A majority is destroyed between the hold and the switch.
     {"split-disasters",
      "split_ms=200 lose_majority_ms=100 nodes=5 clients=3 operations=400 think_us=30000 "

@@ -76,11 +76,13 @@ std::map<NodeId, PlanReport> SplitReports::of(const Keyspace& keyspace) const {
   std::map<NodeId, PlanReport> reports;
   for (const auto node : cluster_.membership.nodes()) {
     const auto* const report = node == self ? &sender_.last() : received_.find(node);
-    if (report != nullptr && report->plans.contains(split.plan)) {
+    if (KVORUM_MUTANT(kSplitAnyReport) && report != nullptr && !report->plans.empty()) {
+      auto& any = reports[node] = report->plans.begin()->second;
+      any.finished_writes.first_child = split.first_child;
+    } else if (report != nullptr && report->plans.contains(split.plan)) {
       auto& own = reports[node] = report->plans.at(split.plan);
-      std::erase_if(own.copies, [&](const CopyReport& copy) {
-        return copy.first_child != split.first_child && !KVORUM_MUTANT(kSplitAnyReport);
-      });
+      std::erase_if(own.copies,
+                    [&](const CopyReport& copy) { return copy.first_child != split.first_child; });
     }
   }
   return reports;

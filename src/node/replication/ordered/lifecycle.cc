@@ -27,7 +27,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store)
                          deps_.groups.residence(id, deps_.runtime.self()) != Residence::kResident;
   // Neither had the child of a split, which begins with its parent's state.
   const bool is_child = keyspace != nullptr && !keyspace->former_layouts.empty();
-  if ((is_moving || (is_child && !KVORUM_MUTANT(kSplitEmptyLeader))) && !earlier.last_index) {
+  if ((is_child ? !KVORUM_MUTANT(kSplitEmptyLeader) : is_moving) && !earlier.last_index) {
     earlier.last_index = Index(1);
   }
   if (auto opened = partition->open(store, config, deps_.runtime.now(), earlier); !opened) {
