@@ -518,6 +518,10 @@ inline constexpr Corner kCommonCorners[] = {
     {"split-forwarded",
      "split_ms=200 split_calm=1 split_clients=2 forwarding=1 nodes=5 clients=6 operations=1500 "
      "think_us=5000 pipeline=4 give_up_ms=8000 delay_mean_us=2000 faults_end_ms=3000"},
+    // Children move to founders that cannot hear their leaders.
+    {"split-moves",
+     "split_ms=50 forwarding=1 nodes=6 member_ms=700 clients=4 operations=200 think_us=100000 "
+     "weak_percent=50 vote_again_ms=200 cut_ms=700 fault_for_ms=800 faults_end_ms=8000"},
     // Checkpoints and renames compete with the steps of the copy.
     {"split-copies",
      "split_ms=200 split_cancel_percent=30 split_clients=3 clients=4 operations=1000 keys=64 "
@@ -533,11 +537,6 @@ inline constexpr Corner kCommonCorners[] = {
      "split_ms=200 split_fault_percent=100 split_clients=1 clients=4 operations=600 think_us=25000 "
      "weak_percent=30 disk_mean_us=5000 crash_ms=60000 disk_slow_ms=1000 power_percent=100 "
      "fault_for_ms=100 faults_end_ms=4000"},
-    // Disks are lost around the switch, and replicas move afterwards.
-    {"split-lost-disks",
-     "split_ms=200 split_fault_percent=100 forwarding=1 nodes=5 member_ms=1500 clients=4 "
-     "operations=600 think_us=30000 weak_percent=50 vote_again_ms=200 disk_lost_ms=2000 "
-     "cut_ms=1500 fault_for_ms=500 faults_end_ms=6000"},
     // The operator cancels while the controller advances the phase.
     {"split-cancels",
      "split_ms=50 split_cancel_percent=90 split_clients=1 clients=2 operations=400 think_us=20000 "

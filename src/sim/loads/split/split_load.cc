@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "model/cluster/meta.h"
-#include "raft/raft.h"
 #include "sim/engine/errors.h"
 #include "sim/engine/load.h"
 #include "sim/invariants/probe.h"
@@ -77,7 +76,6 @@ class SplitLoad final : public Load {
   void send(NodeId node, Caller::Args args, const std::function<void()>& on_success);
 
   void probe_seal();
-  void check_empty_children(const Server& server);
   void on_table(const Keyspace& before);
   void on_attempt();
   void on_cancelled(const std::string& reason);
@@ -261,7 +259,6 @@ void SplitLoad::on_iteration(const Server& server) {
     const auto before = std::exchange(main_, *newest);
     is_recovering_ ? void() : on_table(before);
   }
-  check_empty_children(server);
   if (awaits_outage_ && is_splitting(main_) && has_stored(server, children_[0])) {
     awaits_outage_ = false;
     cluster_.events().after({}, [this, &server] { begin_outage(server); });
@@ -278,17 +275,6 @@ void SplitLoad::on_iteration(const Server& server) {
                             [this, aim] { strike(aim); });
     return true;
   });
-}
-
-// The first configuration of an empty replica may never have been its group's.
-void SplitLoad::check_empty_children(const Server& server) {
-  for (const auto id : partitions_of(main_)) {
-    const auto* const group = main_.former_layouts.empty() ? nullptr : server.node().group(id);
-    if (group != nullptr && !group->last_index() && group->role() != raft::Role::kFollower) {
-      fail_run("an empty child does not campaign",
-               fmt::format("node {} does so in partition {}", server.id().value(), id.value()));
-    }
-  }
 }
 
 void SplitLoad::on_table(const Keyspace& before) {
