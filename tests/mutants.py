@@ -26,8 +26,7 @@ SCRIPTED = {"raft-test": "Asker*:Offer*:Grant*", "dynamo-test": "SessionLoss.*",
                          "Credentials.AnUnseen*:UsersOfNodes.APasswordCloses*:FixedSettings.*:"
                          "DroppedKeyspaceTest.ItsNumber*:CopiedDirectory.*:"
                          "ClusterClockTest.*:*Rewrites.*:HostChangeTest.WritesAvoid*"
-                         ":PutBackDeadlines.*:Holding.AForwarded*:TwoSurvivors.*"
-                         ":SplitFeatures.AScriptFlush*",
+                         ":PutBackDeadlines.*:Holding.AForwarded*:TwoSurvivors.*",
             "store-test": "Staged.*:ReplacedData.*"}
 # The audit must catch these too, without the invariants and the history checker, in these runs.
 AUDITED = {

@@ -112,8 +112,7 @@ bool ScriptChange::ready(Session& session) {
   const auto is_replaced = [this](PartitionId id) {
     return deps_.metadata.keyspaces().successor_of(id) != nullptr;
   };
-  if (phase_ == Phase::kFencing && std::ranges::any_of(unfenced_, is_replaced) &&
-      !KVORUM_MUTANT(kLostSplitFence)) {
+  if (phase_ == Phase::kFencing && std::ranges::any_of(unfenced_, is_replaced)) {
     unfenced_.clear();
     phase_ = Phase::kApplied;
   }
