@@ -24,7 +24,7 @@ from feeds import PAUSE_SECONDS, watch_delay
 from regions import SETTLE_SECONDS
 from works import ETCD_LOAD, build_loads
 
-import redis  # type: ignore[import]
+import redis
 
 sys.path.insert(0, os.path.join(ROOT, "examples", "coordination"))
 from lock import Lock  # noqa: E402

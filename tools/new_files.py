@@ -104,7 +104,7 @@ def python_linters(paths: list[str]) -> list[str]:
     typed = [path for path in paths if not path.startswith("tests/")]
     commands = [["flake8", "--max-line-length=100", *paths]] if paths else []
     if typed:
-        commands.append(["mypy", "--strict", "--ignore-missing-imports", "--no-error-summary",
+        commands.append(["mypy", "--strict", "--disable-error-code=import", "--no-error-summary",
                          "--follow-imports=silent", *typed])
     runs = [subprocess.run(command, cwd=ROOT, text=True, capture_output=True, check=False)
             for command in commands]

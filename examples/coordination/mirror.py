@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-import redis  # type: ignore[import]
+import redis
 
 
 def load(client: Any, feed: str, prefix: str) -> tuple[str, dict[str, str]]:
