@@ -377,9 +377,10 @@ void Raft::Core::arm_retry(Peer& peer) {
   peer.retry_at = now_.mono + peer.retry_wait;
 }
 
-// A peer that is back from silence need not wait for its retry.
+// A peer that is back from silence need not wait for its retry. Neither need one that may have
+// opened a new group only after the first leader's first entry.
 void Raft::Core::on_peer_heard(Peer& peer) {
-  const bool back = is_silent(peer);
+  const bool back = is_silent(peer) || (term_ == first_term_ && peer.last_heard == led_since_);
   peer.last_heard = now_.mono;
   if (back && peer.waits()) {
     peer.retry_wait = Duration::zero();

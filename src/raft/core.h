@@ -290,6 +290,7 @@ class Raft::Core {
   // Leader. Peers by id, so that they are always visited in the same order.
   std::map<NodeId, Peer> peers_;
   Instant led_since_;
+  Term first_term_;  // for which stand_first() has stood
   Instant heartbeat_at_;
   Index first_own_;  // our term's first entry
   std::optional<Transfer> transfer_;

@@ -331,6 +331,7 @@ bool Raft::Core::stand_first(Term inherited, Now now) {
   now_ = now;
   if (term_ == inherited && can_stand() && !is_loading_) {
     become_candidate(true);
+    first_term_ = term_;
   } else if (role_ == Role::kCandidate && term_ == inherited.next()) {
     ask_for_votes(MessageType::kVote, term_, true);
   }

@@ -79,6 +79,28 @@ TEST_F(SplitSwitch, NoStepAfterTheHoldWaitsForAHeartbeatOrAnElectionTimeout) {
   EXPECT_LT(cluster->now().mono - since, Options().heartbeat);
 }
 
+TEST_F(SplitSwitch, AReplicaThatLearnsOfTheSwitchLateWaitsOnlyForAHeartbeat) {
+  stop_before_switch();
+  const auto late = *std::ranges::find_if(
+      nodes, [this](std::uint32_t at) { return at != leader(0) && at != leader(1); });
+  const auto first = leader(1);
+  cluster->deaf.emplace(NodeId(late), kMetaPartition);
+  cluster->intercept = {};
+  ASSERT_TRUE(cluster->run_until([&] {
+    const auto* const led = group(first, child.value());
+    return led != nullptr && led->role() == raft::Role::kLeader;
+  }));
+  cluster->run_for(10ms);
+  ASSERT_EQ(group(late, child.value()), nullptr);
+  cluster->deaf.clear();
+  EXPECT_TRUE(cluster->run_until(
+      [&] {
+        const auto* const own = group(late, child.value());
+        return own != nullptr && own->last_index() == group(first, child.value())->last_index();
+      },
+      4 * Options().heartbeat));
+}
+
 TEST_F(SplitSwitch, AReplicaThatRestartsAfterItsReportLoadsTheChildrenFromItsDisk) {
   stop_before_switch();
   const auto at = bystander();
