@@ -252,8 +252,10 @@ void CrossingLoad::compare(const Client& client, const wire::Reply& range) {
   }
 }
 
+// A restart with a wrong clock can close the clients of KV.ONCE, as if they had been idle.
 void exclude_crossing_clients(Options& options) {
-  if (options.lose_majority_ms > 0 || evicts_any_key(options) || redirects_clients(options)) {
+  if (options.lose_majority_ms > 0 || options.clock_ms > 0 || evicts_any_key(options) ||
+      redirects_clients(options)) {
     options.split_clients = 0;
   }
 }
