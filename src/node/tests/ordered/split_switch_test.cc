@@ -84,21 +84,24 @@ TEST_F(SplitSwitch, AReplicaThatLearnsOfTheSwitchLateWaitsOnlyForAHeartbeat) {
   const auto late = *std::ranges::find_if(
       nodes, [this](std::uint32_t at) { return at != leader(0) && at != leader(1); });
   const auto first = leader(1);
-  cluster->deaf.emplace(NodeId(late), kMetaPartition);
+  const auto* const group0 = group(leader(0), 0);
+  const auto before = group0->last_index();
   cluster->intercept = {};
+  ASSERT_TRUE(cluster->run_until([&] { return group0->last_index() > before; }));
+  cluster->node(late).stalled = true;
   ASSERT_TRUE(cluster->run_until([&] {
     const auto* const led = group(first, child.value());
     return led != nullptr && led->role() == raft::Role::kLeader;
   }));
   cluster->run_for(10ms);
   ASSERT_EQ(group(late, child.value()), nullptr);
-  cluster->deaf.clear();
+  cluster->node(late).stalled = false;
   EXPECT_TRUE(cluster->run_until(
       [&] {
         const auto* const own = group(late, child.value());
         return own != nullptr && own->last_index() == group(first, child.value())->last_index();
       },
-      4 * Options().heartbeat));
+      2 * Options().heartbeat));
 }
 
 TEST_F(SplitSwitch, AReplicaThatRestartsAfterItsReportLoadsTheChildrenFromItsDisk) {
